@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import FlagTable, Source
-from backends.change.diagnostic import Diagnostic
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.request import OWN_PROGRAM, Request
@@ -35,6 +35,10 @@ class CheckContext:
     before: dict[str, Any] | None = None
     """When a service update is checked, the service's spec before the update."""
     after: dict[str, Any] | None = None
+
+    def unless_script(self, problem: Diagnostic) -> Diagnostic:
+        """Turns an error into a warning for a script, which may rely on the engine accepting the command."""
+        return replace(problem, severity=DiagnosticLevel.WARNING) if self.env.is_script else problem
 
 
 @dataclass(frozen=True, slots=True)

@@ -84,6 +84,10 @@ class Container(Value, frozen=True, kw_only=True):
     network_mode: str = ""
     mounts: tuple[ContainerMount, ...] = ()
 
+    def aliases_of(self, attachment: Attachment) -> tuple[str, ...]:
+        """Returns the aliases of one of its endpoints, without the name and short ID that the engine adds."""
+        return tuple(alias for alias in attachment.aliases if alias not in (self.name, self.id[:12]))
+
     @property
     def key(self) -> Key:
         return tuple.__new__(Key, (_KIND, self.id))  # same as ``Key(...)``, three times faster

@@ -212,6 +212,11 @@ class Snapshot:
         """True if the engine that dnet-tui is connected to is a member of a swarm."""
         return bool(self.engine and self.engine.swarm.state not in ("", "inactive"))
 
+    @property
+    def lacks_swarm_state(self) -> bool:
+        """True if other nodes' services and tasks are unknown: on a worker, or a manager that never had a leader."""
+        return self.in_swarm and not self.nodes and (not self.is_manager or bool(self.manager_problem))
+
 
 #: The initial snapshot, used until the engine's first response arrives.
 EMPTY = Snapshot()

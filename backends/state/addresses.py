@@ -36,11 +36,13 @@ class AddressUse(Struct, frozen=True):
     """True if ``tasks`` is an estimate based on the services' replica counts, because the task list has not been
     fetched.
     """
+    partial: bool = False
+    """True if the counts cover only this node's part of a swarm network, as on a worker."""
 
     @property
     def free(self) -> int | None:
-        """The number of unused IP addresses; ``None`` if the network's size is unknown."""
-        return None if self.size is None else max(0, self.size - self.used)
+        """The number of unused IP addresses; ``None`` if it is unknown."""
+        return None if self.size is None or self.partial else max(0, self.size - self.used)
 
 
 def pool_size(configs: Iterable[IpamConfig]) -> int | None:
@@ -85,11 +87,14 @@ def address_use(
     tasks: Sequence[Task] | None,
     containers: Sequence[Container],
     nodes: Mapping[str, Node],
+    *,
+    partial: bool = False,
 ) -> AddressUse:
     """Counts the IP addresses in use on ``network``.
 
     ``services``, ``tasks`` and ``containers`` are the objects attached to the network. ``tasks`` is ``None`` if the
-    task list has not been loaded. ``containers`` covers only the nodes that were queried.
+    task list has not been loaded. ``containers`` covers only the nodes that were queried. ``partial`` means that the
+    swarm's services and tasks are unknown.
     """
     subnets = network.subnets
     subnet = next((s for s in subnets if ":" not in s), subnets[0] if subnets else "")
@@ -99,10 +104,11 @@ def address_use(
         return AddressUse(subnet, len(network.endpoints), pool_size(network.ipam.configs))
     virtual = sum(1 for s in services for vip in s.virtual_ips if vip.network_id == network.id)
     standalone = sum(1 for c in containers if not c.task_id and _has_address(c, network))
-    if not network.is_swarm:
+    if partial or not network.is_swarm:
         task_count = sum(1 for c in containers if c.task_id and _has_address(c, network))
+        size = pool_size(network.ipam.configs)
         return AddressUse(
-            subnet, task_count + standalone, pool_size(network.ipam.configs), 0, task_count, 0, standalone
+            subnet, task_count + standalone, size, tasks=task_count, containers=standalone, partial=partial
         )
     if tasks is not None:
         live = [t for t in tasks if not t.is_over]

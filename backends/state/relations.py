@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from msgspec import Struct
 
-from backends.model import Attachment, Container, Key, Kind, Network, Node, Service, Snapshot, Task
+from backends.model import RUNNING, Attachment, Container, Key, Kind, Network, Node, Service, Snapshot, Task
 from backends.state.addresses import AddressUse, address_use, rough_size
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt, published
@@ -166,6 +166,11 @@ class Relations(Struct, frozen=True):
             return tuple(sorted({s.id: s for s in members + named}.values(), key=_by_name))
         return members
 
+    def aliases(self, service: Service, network: Network) -> tuple[str, ...]:
+        """Returns the DNS names that a service has on a network, besides its own name."""
+        attachments = (a for a in service.networks if a.target in (network.id, network.name))
+        return tuple(dict.fromkeys(alias for a in attachments for alias in a.aliases if alias != service.name))
+
     def attachment(self, container: Container, network: Network) -> Attachment | None:
         return next((a for a in container.networks if a.is_on(network.id, network.name)), None)
 
@@ -185,6 +190,17 @@ class Relations(Struct, frozen=True):
                     shared.setdefault(other.id, []).append(network)
         return tuple(ReachableService(s, tuple(shared[s.id])) for s in sorted(others.values(), key=_by_name))
 
+    def is_partly_known(self, network: Network) -> bool:
+        """Returns whether only this node's part of a swarm network is known, as on a worker."""
+        return network.is_swarm and self.snapshot.lacks_swarm_state
+
+    def service_names_on(self, network: Network) -> tuple[str, ...]:
+        """Returns the sorted names of a network's services; if it is partly known, of those that run on this node."""
+        if not self.is_partly_known(network):
+            return tuple(service.name for service in self.services_on(network))
+        running = (c for c in self.containers_in(network) if c.state in RUNNING)
+        return tuple(sorted({c.service_name for c in running if c.service_name}))
+
     def addresses(self, network: Network) -> AddressUse:
         services = self.services_on(network)
         tasks: tuple[Task, ...] | None = self.tasks_in(network.id)
@@ -192,10 +208,11 @@ class Relations(Struct, frozen=True):
             tasks = None
         nodes = self.snapshot.nodes
         containers = self.containers_in(network)
+        partial = self.is_partly_known(network)
         return _ADDRESSES.get(
             self.snapshot,
-            (network, services, tasks, containers, nodes if tasks is None or network.ingress else None),
-            lambda: address_use(network, services, tasks, containers, nodes),
+            (network, services, tasks, containers, nodes if tasks is None or network.ingress else None, partial),
+            lambda: address_use(network, services, tasks, containers, nodes, partial=partial),
             id=network.id,
         )
 

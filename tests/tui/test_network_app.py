@@ -121,6 +121,36 @@ async def stage(
             yield s
 
 
+async def test_a_networks_page_shows_the_alias_of_a_container_that_joins() -> None:
+    async with stage("networks") as s:
+        # GIVEN the page of a network, and a container list that omits aliases
+        s.cursor("myoverlaynetwork")
+        await s.press("d")
+        await s.see("myoverlaynetwork › describe")
+        # WHEN a container joins THEN its alias appears
+        await s.line("docker network connect --alias layers myoverlaynetwork registry-cache")
+        await s.see("registry-cache   manager-1   alias layers")
+
+
+async def test_the_run_form_knows_the_addresses_of_load_balancers() -> None:
+    async with stage("containers") as s:
+        # GIVEN the address of another node's load balancer, which only that node reports
+        address = s.server.world.balancers[s.network("myoverlaynetwork")["Id"], "worker-1"]
+        await s.press("n")
+        await s.see("Where it runs")
+        form = s.app.workspace.page.form
+        # WHEN the form asks for it THEN it is refused, and a free one is offered
+        form.fill({"IMAGE": ("nginx",), "network": ("myoverlaynetwork",), "ip": (address,)})
+        form.go("ip")
+        await s.press("end")
+        await s.see(f"Address already in use: {address} (the load balancer")
+        await s.press("ctrl+o")
+        await s.see("✓ free")
+        assert form.view.text("ip") not in ("", address)
+        after_ip = form.spec.fields["network"].suggest(form.view, "name=myoverlaynetwork,ip=")
+        assert after_ip[0].text == f"name=myoverlaynetwork,ip={form.view.text('ip')}"
+
+
 async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> None:
     async with stage("containers") as s:
         # GIVEN the cursor on a container

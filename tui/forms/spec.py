@@ -275,6 +275,8 @@ class FormSpec:
     engine: TargetEngine = TargetEngine()
     side: Callable[[FormView, int], Sequence[Line]] = lambda *_: ()
     """Renders the side panel, given its width in cells."""
+    networks: Callable[[FormView], frozenset[str]] = lambda _: frozenset()
+    """Returns the IDs of the networks whose endpoints the form needs, to tell which addresses are free."""
     checks: Callable[[FormView], Iterable[Diagnostic]] = lambda _: ()
     """Returns errors and warnings specific to this form, in addition to those of ``backends.change.plan``.
 

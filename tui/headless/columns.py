@@ -43,7 +43,7 @@ _FIELDS: Mapping[str, str | Callable[[Any], object]] = {
     "memory_limit": lambda r: size(r["memory_limit"]).replace(" ", "") if r["memory_limit"] else "",
     **{name: _bytes(name) for name in ("memory", "rx", "tx", "read", "write")},
     "used": lambda r: [*r["services"], *r.get("containers", ())],
-    "services": lambda r: len(r["services"]),
+    "services": lambda r: len(r["services"]) if r.get("services_complete", True) else "unknown",
     "flags": lambda r: [flag for flag in _FLAGS if r[flag]],
 }
 _TIMES = frozenset({"since", "updated", "age"})

@@ -160,6 +160,7 @@ def _environment(connection: ConnectedCluster) -> CommandEnvironment:
         api_version=connection.cluster.engine.api_version,
         read_input=lambda: sys.stdin.buffer.read(MAX_INPUT_BYTES),
         state="" if connection.demo else folders.state(),
+        is_script=True,
     )
 
 

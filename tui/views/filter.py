@@ -47,6 +47,8 @@ _COMPARES: Mapping[str, Callable[[float, float], bool]] = {">": gt, ">=": ge, "<
 _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
 #: Columns whose text changes over time. Plain search words ignore them, so that each row's text can be cached.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
+#: Fields that plain words search even if no column shows them.
+_ALSO_SEARCHED = ("address", "alias", "port")
 #: Columns that were added later, and would change the results of ``--filter``.
 _NOT_FOR_SCRIPTS = frozenset({"reserved", "copy", "sharing"})
 #: Shorter words would match, and so cause the redaction of, almost every container's command.
@@ -446,7 +448,7 @@ def _searched(spec: TableSpec[Any], script: bool) -> list[Reader]:
     columns = {column.id: column for column in spec.columns if column.id not in _TIMED}
     if script:
         return own or [partial(_text, column) for id, column in columns.items() if id not in _NOT_FOR_SCRIPTS]
-    own += [spec.filters[id] for id in ("address", "port") if id in spec.filters and _plural(id) not in columns]
+    own += [spec.filters[id] for id in _ALSO_SEARCHED if id in spec.filters and _plural(id) not in columns]
     return own + [
         column.text or partial(_text, column)
         for id, column in columns.items()

@@ -55,6 +55,8 @@ class CommandEnvironment:
     """Reads standard input, for ``secret create NAME -`` and ``swarm unlock``."""
     has_pipe: bool = False
     """Whether ``-`` may stand for a backup on standard input or output."""
+    is_script: bool = False
+    """Whether the command comes from a subcommand such as ``dnet-tui do``, and not from the UI."""
     credentials: Credentials = _stored_credentials
     """Looks up registry credentials. May block on a credential store, so it is called in a thread."""
     proxies: Callable[[], Mapping[str, str]] = _proxies

@@ -5,16 +5,27 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from typing import NamedTuple
 
 from backends.change.cli.flag_error import BadValue, did_you_mean
-from backends.change.container.requests import ContainerCreate, ContainerRemove, ContainerRename, ContainerUpdate
+from backends.change.container.requests import (
+    ContainerCreate,
+    ContainerRemove,
+    ContainerRename,
+    ContainerRun,
+    ContainerUpdate,
+)
 from backends.change.container.run_compile import is_user_defined
 from backends.change.container.run_flags import WINDOWS_ONLY
 from backends.change.diagnostic import Diagnostic, error, warning
-from backends.change.names import find_container, found, matching, unknown
+from backends.change.names import find_container, find_network, found, matching, unknown
+from backends.change.network.check import attachable_advice, unlisted_on_worker
+from backends.change.network.static import is_certainly_taken, read_holders, static_address_error
 from backends.change.network.users import GATEWAY
+from backends.change.predict.inspector import Inspector
 from backends.change.request import MultiTargetRequest
 from backends.change.service.mounts import check_versions
+from backends.change.steps import Compiled
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Kind, Network, Snapshot
 from backends.state.relations import relations
@@ -115,6 +126,7 @@ def create(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) 
         with suppress(BadValue):  # reported when the flag is parsed
             yield from check_versions(request.flags["mount"].type.parse(text), context.env.api_version, "mount")
     yield from _networks(request, snapshot)
+    yield from _addresses(request, snapshot, context)
     taken = taken_ports(snapshot)
     for _, port, protocol in requested_ports(request):
         if (port, protocol) in taken:
@@ -132,11 +144,55 @@ def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnost
         name = str(request.flags["network"].type.parse(text)["Target"])
         network = next((n for n in networks if name in (n.name, n.id)), None)
         if network is None and is_user_defined(name) and not any(n.id.startswith(name) for n in networks):
+            if snapshot.lacks_swarm_state:
+                yield unlisted_on_worker(name, "network")
+                continue
             attachable = (n.name for n in networks if accepts_containers(n))
             yield error(f"network {name} not found", "network", did_you_mean(name, attachable))
         elif network is not None and network.is_swarm and not network.attachable:
             message = f"{name} accepts only service tasks: it was created without --attachable."
-            yield error(message, "network", "use another network")
+            yield error(message, "network", attachable_advice(network))
+
+
+class StaticAddress(NamedTuple):
+    text: str
+    version: int
+    flag: str
+    network: Network
+
+
+def static_addresses(request: ContainerCreate, snapshot: Snapshot) -> Iterator[StaticAddress]:
+    """Yields the addresses requested on user-defined networks. ``--ip`` and ``--ip6`` apply to the first network."""
+    for position, text in enumerate(request.options.values("network")):
+        attachment = request.flags["network"].type.parse(text)
+        network = find_network(snapshot, str(attachment["Target"]))
+        if network is None or not accepts_containers(network) or network.node_id not in ("", snapshot.node_id):
+            continue
+        for flag, key, version in (("ip", "IPv4Address", 4), ("ip6", "IPv6Address", 6)):
+            if attachment.get(key):
+                yield StaticAddress(str(attachment[key]), version, "network", network)
+            elif position == 0 and request.options.text(flag):
+                yield StaticAddress(request.options.text(flag), version, flag, network)
+
+
+def _addresses(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
+    """Rejects a static address that is taken or invalid.
+
+    A script is refused only if the command would fail anyway. ``docker create`` does not: the address may be free by
+    the time the container starts.
+    """
+    for text, version, flag, network in static_addresses(request, snapshot):
+        if problem := static_address_error(text, version, flag, network, snapshot):
+            would_fail = isinstance(request, ContainerRun) and is_certainly_taken(text, network, snapshot)
+            yield problem if would_fail else context.unless_script(problem)
+
+
+async def read_address_holders(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Fetches what the check of a new container's static addresses needs."""
+    assert isinstance(compiled.request, ContainerCreate)
+    networks = {static.network.id: static.network for static in static_addresses(compiled.request, inspector.snapshot)}
+    await read_holders(networks.values(), inspector)
+    return compiled
 
 
 def accepts_containers(network: Network) -> bool:

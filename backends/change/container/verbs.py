@@ -72,6 +72,7 @@ _NEW: Mapping[str, Any] = MappingProxyType(
     {
         "sources": (Source.IMAGE, Source.NONE),
         "check": check.create,
+        "preflight": check.read_address_holders,
         "undo": plan.undo_create,
         "needs": frozenset({Kind.CONTAINER}),
         "check_applied": run_compile.verify_write,

@@ -30,15 +30,15 @@ def subnets_of(network: Network, version: int) -> tuple[Subnet, ...]:
     return tuple(s for s in map(read, network.subnets) if s is not None and s.version == version)
 
 
-def holders_of_addresses(network: Network, snapshot: Snapshot) -> Mapping[str, str]:
+def holders_of_addresses(network: Network, snapshot: Snapshot, *, assume_gateway: bool = True) -> Mapping[str, str]:
     """Maps each IP address in use on a network to a description of what uses it, such as ``web.3 on worker-2`` or ``the
-    gateway``.
+    gateway``. ``assume_gateway`` counts the first address of a subnet whose gateway the engine does not report.
     """
     index = relations(snapshot)
     holders: dict[str, str] = {}
     for config in network.ipam.configs:
         gateway = config.gateway.partition("/")[0]
-        if not gateway and config.subnet:
+        if not gateway and config.subnet and assume_gateway:
             gateway = _first(config.subnet)
         holders.setdefault(gateway, "the gateway")
         for name, address in config.aux.items():
@@ -102,8 +102,10 @@ def reserved_kind(address: object, subnet: Subnet) -> str:
 
 def free_addresses(network: Network, snapshot: Snapshot, version: int, count: int) -> tuple[str, ...]:
     """Returns the first ``count`` unused IP addresses of ``network``, or fewer if not enough are found. ``version`` is
-    4 or 6.
+    4 or 6. A worker knows none on an overlay: the first ones that it does not use are the likeliest to be taken.
     """
+    if relations(snapshot).is_partly_known(network):
+        return ()
     held = holders_of_addresses(network, snapshot)
     addresses: list[str] = []
     for subnet, pool in _pools(network, version):
@@ -144,8 +146,9 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
     far = far_address(network, snapshot) if version == 4 else ""
     offered = [AddressChoice(a, "next free" if number == 0 else "free") for number, a in enumerate(next_free)]
     offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
+    unused = describe_unused(network, snapshot)
     if far and far.startswith(typed) and all(c.address != far for c in offered):
-        offered.append(AddressChoice(far, "free, unlikely to be auto-assigned"))
+        offered.append(AddressChoice(far, f"{unused}, unlikely to be auto-assigned"))
     held = holders_of_addresses(network, snapshot)
     taken = sorted(
         (a for a in held if a.startswith(typed) and ("." in a) == (version == 4)),
@@ -155,8 +158,13 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
     offered += [AddressChoice(a, held[a], free=False) for a in exact or taken[-1:]]
     address = read_address(typed)
     if not offered and address is not None and any(address in subnet for subnet in subnets_of(network, version)):
-        offered.append(AddressChoice(typed, "free"))
+        offered.append(AddressChoice(typed, unused))
     return tuple(offered)
+
+
+def describe_unused(network: Network, snapshot: Snapshot) -> str:
+    """Says what is known about an address that has no known holder."""
+    return "not used on this node" if relations(snapshot).is_partly_known(network) else "free"
 
 
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
@@ -182,7 +190,7 @@ def address_problem(text: str, version: int, network: Network) -> tuple[str, str
 def describe_capacity(network: Network, snapshot: Snapshot) -> str:
     """Describes how many of a network's IP addresses are free, such as ``244 of 253 free``; empty if unknown."""
     use = relations(snapshot).addresses(network)
-    if use.size is None:
+    if use.size is None or use.free is None:
         return ""
     if not use.free:
         return f"full: all {plural(use.size, 'address', 'addresses')} are in use"

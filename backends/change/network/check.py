@@ -11,7 +11,7 @@ from backends.change.cli.flag_error import Example
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from, error, note, warning
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
-from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses, reserved_kind
+from backends.change.network.addresses import reserved_kind
 from backends.change.network.driver_options import (
     BUILT_IN,
     ENCRYPTED,
@@ -24,6 +24,7 @@ from backends.change.network.driver_options import (
     value_problem,
 )
 from backends.change.network.requests import NetworkConnect, NetworkCreate, NetworkDisconnect, NetworkRemove
+from backends.change.network.static import static_address_error
 from backends.change.network.subnets import Subnet
 from backends.change.network.users import PREDEFINED
 from backends.change.verb import CheckContext
@@ -47,6 +48,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) ->
     yield from _ingress(request, snapshot)
     yield from _subnets(request, snapshot, context.routes, swarm_scope)
     yield from _gateways(request)
+    yield from map(context.unless_script, _reserved_addresses(request))
     yield from _options(request, driver)
     yield from _config_only(request, driver)
     if options.text("config-from"):
@@ -160,8 +162,7 @@ def _pool(
     """
     if (swarm_scope and not overlay) or Kind.NETWORK not in snapshot.listed:
         return
-    own = [t for t in used if t.network is None or overlay == t.network.is_swarm]
-    left = subnets.free_subnets(own, subnets.pools(snapshot, overlay), 1)
+    left = subnets.free_subnets(subnets.competing(used, snapshot, overlay), subnets.pools(snapshot, overlay), 1)
     if left:
         return
     if overlay:
@@ -226,6 +227,8 @@ def suggest_subnets(
     they come only from the pools.
     """
     ranges = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
+    if not overlay:  # the local networks of other nodes do not matter
+        used = [entry for entry in used if entry.network is None or entry.network.node_id in ("", snapshot.node_id)]
     return subnets.free_subnets(used, ranges)
 
 
@@ -304,10 +307,23 @@ def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
                 yield error(f"{text} is the {end} address of {subnet}.", "gateway", f"use {subnet[1]}")
 
 
+def _reserved_addresses(request: NetworkCreate) -> Iterator[Diagnostic]:
+    """Rejects an ``--aux-address`` that the gateway or another one has."""
+    holders = dict.fromkeys(request.list_values("gateway"), "the gateway")
+    for name, address in mapping(request.options.values("aux-address")).items():
+        if address in holders:
+            yield error(f"Address already in use: {address} ({holders[address]}).", "aux-address", "use another one")
+        elif address:
+            holders[address] = f"reserved for {name}"
+
+
 def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks that the container can be connected to the network with the requested addresses and aliases."""
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
-    yield from unknown((request.network,), snapshot, Kind.NETWORK)
+    if snapshot.lacks_swarm_state and not matching(snapshot, Kind.NETWORK, request.network):
+        yield unlisted_on_worker(request.network, "NETWORK")
+    else:
+        yield from unknown((request.network,), snapshot, Kind.NETWORK)
     yield from unknown((request.container,), snapshot, Kind.CONTAINER)
     if network is None:
         return
@@ -319,10 +335,23 @@ def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) 
         )
     if network.is_swarm and not network.attachable:
         message = f"network {network.name} not manually attachable"
-        yield error(message, "NETWORK", "use a network created with --attachable, or run a service instead")
+        yield error(message, "NETWORK", attachable_advice(network))
     if container is not None:
         yield from _check_container(container, network, snapshot)
     yield from _addresses(request, network, snapshot)
+
+
+def unlisted_on_worker(name: str, flag: str) -> Diagnostic:
+    message = f"{name} is not on this node. It may still exist: a worker lists only the overlays that it uses."
+    return warning(message, flag, "check the name on a manager")
+
+
+def attachable_advice(network: Network) -> str:
+    """Says how to let standalone containers join a swarm network."""
+    if network.ingress or network.driver != "overlay":
+        return "use a network created with --attachable"
+    command = command_line("dnet-tui network update --attachable", network.name)
+    return f"to change that, press E on the network, or run {command}"
 
 
 def _check_container(container: Container, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
@@ -354,21 +383,12 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
 
 def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
     options = request.options
-    held = holders_of_addresses(network, snapshot)
     default = network.name == "bridge" and not network.is_swarm
     for flag, version in (("ip", 4), ("ip6", 6)):
-        text = options.text(flag)
-        if not text:
+        if not (text := options.text(flag)):
             continue
-        problem, hint = address_problem(text, version, network)
-        if problem:
-            yield error(problem, flag, hint)
-        elif text in held:
-            next_free = free_addresses(network, snapshot, version, 1)
-            suggestion = (
-                f"use {next_free[0]}, the next free address" if next_free else "omit it to get the next free address"
-            )
-            yield error(f"Address already in use: {text} ({held[text]}).", flag, suggestion)
+        if problem := static_address_error(text, version, flag, network, snapshot):
+            yield problem
         elif default:
             yield error("On the default bridge network, the engine assigns the addresses.", flag, "leave it empty")
     for text in request.list_values("link-local-ip"):
@@ -377,7 +397,7 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
     if default and options.values("alias"):
         yield error("Aliases only work on user-defined networks, not on bridge.", "alias", "leave it empty")
     use = relations(snapshot).addresses(network)
-    if use.size is not None and not use.free and not use.estimated and not options.text("ip"):
+    if use.free == 0 and not use.estimated and not options.text("ip"):
         yield warning(
             f"{network.name} is full: all {use.size:,} addresses are in use.", "NETWORK", "use another network"
         )

@@ -51,12 +51,19 @@ def _default_gateway(networks: Sequence[Network]) -> str:
 def peers(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
     """Returns the names of the services and standalone containers on ``network``, except ``container`` itself."""
     index = relations(snapshot)
-    service_names = [s.name for s in index.services_on(network)]
+    service_names = list(index.service_names_on(network))
     return service_names + [
         c.name
         for c in index.containers_in(network)
         if c.id != container.id and not c.task_id and c.state in ("running", "paused")
     ]
+
+
+def describe_peers(names: Sequence[str], network: Network, snapshot: Snapshot, limit: int) -> str:
+    """Lists a network's members, and says so if there may be more on other nodes; empty if there are none."""
+    if not relations(snapshot).is_partly_known(network):
+        return listing(names, limit)
+    return f"{', '.join(names[:limit])} and any other member" if names else "any member on other nodes"
 
 
 def referring_services(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
@@ -82,6 +89,9 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]
     others = [name for name in peers(container, network, snapshot) if name != container.service_name]
+    if index.is_partly_known(network):
+        members = describe_peers(others, network, snapshot, 4)
+        return f"The container is cut off from {members} on {network.name}, and open connections break."
     if not others:
         return f"Nothing else is on {network.name}."
     shared_networks = {name: n.name for n in reversed(rest) for name in peers(container, n, snapshot)}
@@ -114,6 +124,8 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
         gateway = f"stays {after}" if after else "none"
     else:
         gateway = f"becomes {after}" if after else "none left"
+    if index.is_partly_known(network):
+        return [("gateway", gateway), ("used by", "unknown: only a manager knows the services")]
     if users := referring_services(container, network, snapshot):
         return [("gateway", gateway), ("used by", f"{listing(users, 3)} (in environment variables)")]
     return [("gateway", gateway), ("used by", "no service refers to it in its environment variables")]

@@ -18,14 +18,13 @@ from backends.change.network.requests import (
     NetworkRemove,
     recreate_request,
 )
-from backends.change.network.subnets import free_subnets, pools, used_subnets
-from backends.change.network.users import GATEWAY, seen_from
+from backends.change.network.users import GATEWAY, seen_from, users_of
 from backends.change.plan_summary import UNDO_RECREATE, PlanSummary, Undo
 from backends.change.pruning import matcher
 from backends.change.steps import Compiled, awaited_id
 from backends.model import Network, Snapshot
 from backends.state.drivers import DRIVERS
-from backends.state.relations import Users, relations
+from backends.state.relations import relations
 from backends.util.wording import listing, plural
 
 
@@ -36,13 +35,12 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
     driver = request.options.text("driver", "bridge")
     lines = [f"{driver}: {DRIVERS[driver]}."] if driver in DRIVERS else []
     requested = request.options.values("subnet")
-    overlay = driver == "overlay"
     if requested:
         lines.append(f"Addresses from {listing(requested)}.")
     elif driver in ("bridge", "overlay"):
-        used = [t for t in used_subnets(snapshot) if t.network is None or overlay == t.network.is_swarm]
-        next_free = free_subnets(used, pools(snapshot, overlay), 1)
-        lines.append(f"Addresses from the next free subnet{f', most likely {next_free[0]}' if next_free else ''}.")
+        # Which one cannot be known: older engines go on after the last subnet they assigned, even if it is free again.
+        owner = "the swarm's" if driver == "overlay" else "the engine's"
+        lines.append(f"Addresses from a free subnet of {owner} address pools.")
     if request.options.flag("internal"):
         lines.append("Its containers have no external access.")
     if any(text.partition("=")[0] == "encrypted" for text in request.options.values("opt")):
@@ -109,9 +107,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
         return PlanSummary(f"Disconnect {request.container} from {network_name}", (line,), action="Disconnect")
     attached = relations(snapshot).attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
-    names = (
-        [a for a in attached.aliases if a not in (container.name, container.id[:12])] if attached is not None else []
-    )
+    names = container.aliases_of(attached) if attached is not None else ()
     loses = f"its address {address}" if address else "its endpoint"
     if names:
         loses += f" and the {'name' if len(names) == 1 else 'names'} {listing(names)}"
@@ -152,10 +148,13 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
         network = find_network(snapshot, name)
         if network is None:
             continue
-        users = relations(snapshot).users(network.key)
+        services, containers = users_of(network, snapshot)
+        users = [user.name for user in services] + [user.name for user in containers]
         freed = f" {listing(network.subnets)} {'becomes' if len(network.subnets) == 1 else 'become'} free."
         if users:
-            lines.append(f"{network.name} {_used(users)}.")
+            lines.append(f"{network.name} is used by {listing(users)}.")
+        elif relations(snapshot).is_partly_known(network):
+            lines.append(f"Only a manager knows what uses {network.name}, and can remove it.")
         elif network.name != GATEWAY:
             lines.append(f"Nothing uses {network.name}.{freed if network.subnets else ''}")
         node = snapshot.node_name(network.node_id) if network.node_id else ""
@@ -169,12 +168,6 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
         elif node and len(snapshot.nodes) > 1:
             lines.append(f"It is local to {node}: networks with the same name on other nodes are not affected.")
     return tuple(lines)
-
-
-def _used(users: Users) -> str:
-    """Names the services and standalone containers that use a network, as in ``is used by web and db``."""
-    names = [service.name for service in users.services] + [c.name for c in users.containers if not c.service_id]
-    return f"is used by {listing(names)}" if names else "is used"
 
 
 def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:

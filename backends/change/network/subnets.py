@@ -104,6 +104,19 @@ def overlapping(subnet: Subnet, others: Iterable[UsedSubnet]) -> tuple[UsedSubne
     return tuple(t for t in others if t.subnet.version == subnet.version and t.subnet.overlaps(subnet))
 
 
+def competing(used: Iterable[UsedSubnet], snapshot: Snapshot, overlay: bool) -> list[UsedSubnet]:
+    """Returns the subnets that a new overlay, or a new local network of the snapshot's node, cannot get."""
+
+    def competes(entry: UsedSubnet) -> bool:
+        if entry.network is None:
+            return overlay or any(route.node_id == snapshot.node_id for route in entry.routes)
+        if overlay:
+            return entry.network.is_swarm
+        return not entry.network.is_swarm and entry.network.node_id in ("", snapshot.node_id)
+
+    return [entry for entry in used if competes(entry)]
+
+
 def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
     """Returns the address pools that Docker takes new subnets from, for overlay or for bridge networks.
 

@@ -6,7 +6,7 @@ A subcommand is registered with functions for validation, translation into API c
 from __future__ import annotations
 
 from backends.change.cli.flags import Source
-from backends.change.names import find_container, find_network
+from backends.change.names import find_container, find_network, found
 from backends.change.network import check, compile, plan
 from backends.change.network.requests import (
     NetworkConnect,
@@ -15,9 +15,12 @@ from backends.change.network.requests import (
     NetworkPrune,
     NetworkRemove,
 )
+from backends.change.network.static import read_holders
 from backends.change.network.users import PREDEFINED
 from backends.change.plan_summary import UNDO_RECREATE, Undo
+from backends.change.predict.inspector import Inspector
 from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes, removed_count
+from backends.change.steps import Compiled
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -27,6 +30,17 @@ _MEMBERS = (Source.NETWORK, Source.CONTAINER)
 def _node_of_container(request: NetworkConnect | NetworkDisconnect, snapshot: Snapshot) -> str | None:
     container = find_container(snapshot, request.container)
     return container.node_id if container is not None else None
+
+
+async def _read_address_holders(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Fetches what the check of a static address needs. A stopped container takes its address only when it starts."""
+    request = compiled.request
+    assert isinstance(request, NetworkConnect)
+    container = find_container(inspector.snapshot, request.container)
+    has_address = request.options.text("ip") or request.options.text("ip6")
+    if has_address and container is not None and container.state == "running":
+        await read_holders(found(find_network, (request.network,), inspector.snapshot), inspector)
+    return compiled
 
 
 def _node_of_networks(request: NetworkRemove, snapshot: Snapshot) -> str | None:
@@ -73,6 +87,7 @@ VERBS = (
         plan.connect,
         _MEMBERS,
         check=check.connect,
+        preflight=_read_address_holders,
         undo=lambda request, *_: Undo(NetworkDisconnect(network=request.network, container=request.container)),
         needs=frozenset({Kind.CONTAINER}),
         check_applied=compile.verify_write,

@@ -36,7 +36,8 @@ def _accepts_containers(context: ActionContext) -> Applies:
     if network.config_only:
         return f"{network.name} is a config-only network"
     if network.is_swarm and not network.attachable:
-        return f"{network.name} is for services only: it is not attachable"
+        advice = "; E on the network changes that" if network.driver == "overlay" else ""
+        return f"{network.name} is for services only: it is not attachable{advice}"
     if network.name in ("host", "none") and not network.is_swarm:
         return f"{network.name} can only be chosen when a container is created"
     return True

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
 
 from backends.change.candidates import Candidate
+from backends.change.cli.flag_error import BadValue
 from backends.change.container.check import accepts_containers, requested_ports, taken_ports
 from backends.change.container.requests import ContainerCreate
 from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import find_node
 from backends.change.network.addresses import describe_capacity
+from backends.change.network.paths import describe_peers
 from backends.change.service.check import next_free_port
 from backends.model import Network, Node
 from backends.state.health import skip_reason
 from backends.state.relations import relations
 from backends.util.wording import bracketed, listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
+from tui.forms.network.address import address_candidates
 from tui.forms.network.connect import network_candidate
 from tui.forms.service.facts import has_image, image_note
 from tui.forms.spec import FieldOffer, FormView
@@ -145,7 +150,12 @@ def _usable(view: FormView) -> list[Network]:
 
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests the networks that the container can join, plus ``host`` and ``none``."""
+    """Suggests the networks that the container can join, plus ``host`` and ``none``; after ``ip=``, addresses."""
+    if started := re.fullmatch(r"(name=([^,]+),(?:.*,)?ip(6?)=)([^,]*)", typed):
+        start, name, six, address = started.groups()
+        network = next((n for n in _usable(view) if n.name == name), None)
+        addresses = address_candidates(network, view.snapshot, address, 6 if six else 4) if network else ()
+        return tuple(replace(candidate, text=start + candidate.text) for candidate in addresses)
     options = [network_candidate(n, view.snapshot) for n in _usable(view)]
     options += [Candidate("host", "the node's network stack"), Candidate("none", "no networking")]
     return tuple(option for option in options if typed.lower() in option.text.lower())
@@ -158,6 +168,19 @@ def _networks(view: FormView) -> list[Network]:
     if isinstance(request, ContainerCreate):
         names = [str(request.flags["network"].type.parse(text)["Target"]) for text in request.options.values("network")]
     return [network for network in _usable(view) if {network.name, network.id} & set(names)]
+
+
+def first_network(view: FormView) -> Network | None:
+    """Returns the network to which ``--ip`` and ``--ip6`` apply. It is also known while these are invalid."""
+    for text in view.list("network")[:1]:
+        with suppress(BadValue):
+            name = str(ContainerCreate.flags["network"].type.parse(text)["Target"])
+            return next((network for network in _usable(view) if name in (network.name, network.id)), None)
+    return None
+
+
+def watched_networks(view: FormView) -> frozenset[str]:
+    return frozenset(network.id for network in _networks(view))
 
 
 def network_hint(view: FormView) -> Line | None:
@@ -174,6 +197,8 @@ def publish_hint(view: FormView) -> Line | None:
     """Returns a hint that names the node on which the ports will be published, such as ``✓ on worker-3 only``."""
     if not view.is_valid("publish"):
         return None
+    if view.snapshot.lacks_swarm_state:
+        return quiet("services' ports unknown")
     node = _node(view)
     return good(f"on {node.name} only" if node is not None else "free")
 
@@ -250,9 +275,10 @@ def _peers(view: FormView, cells: int) -> Iterator[Line]:
     related = relations(view.snapshot)
     networks = _networks(view)
     for network in networks:
-        others = [service.name for service in related.services_on(network)]
+        others = list(related.service_names_on(network))
         others += [container.name for container in related.containers_in(network) if not container.service_id]
-        yield from wrapped(f"{listing(others, 6) if others else 'nothing yet'} on {network.name}", cells, "")
+        members = describe_peers(others, network, view.snapshot, 6) or "nothing yet"
+        yield from wrapped(f"{members} on {network.name}", cells, "")
     if not networks:
         isolated = "none" in view.list("network")
         text = "nothing" if isolated else "anything its node can reach; other containers by IP address only"

@@ -10,6 +10,7 @@ from backends.change.container.requests import ContainerRun
 from backends.change.container.run_compile import new_container
 from backends.change.verbs import verb_for
 from tui.forms.container import facts
+from tui.forms.network.address import address_field
 from tui.forms.service.create import FIELDS as SERVICE_FIELDS
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, TargetEngine
 
@@ -37,6 +38,8 @@ FIELDS = {
         suggest=facts.network_list,
         words="net, attach, connect, network_mode, bridge",
     ),
+    "ip": replace(address_field("ip", 4, facts.first_network), words="ipv4_address, static ip, fixed address"),
+    "ip6": replace(address_field("ip6", 6, facts.first_network), words="ipv6_address"),
     "publish": FieldSpec(
         "Publish",
         "8080:80 publishes port 80 of the container as port 8080 of its node.",
@@ -75,8 +78,6 @@ FIELDS = {
     "io-maxiops": FieldSpec("IOps (Windows)"),
     "gpus": FieldSpec("GPUs"),
     "network-alias": FieldSpec(words="alias, aliases, net-alias, dns name"),
-    "ip": FieldSpec(words="ipv4_address, static ip, fixed address"),
-    "ip6": FieldSpec(words="ipv6_address"),
     "pull": FieldSpec(words="pull_policy"),
     "memory-reservation": FieldSpec(words="mem_reservation, reserve-memory"),
     "stop-timeout": FieldSpec(words="stop_grace_period, shutdown"),
@@ -98,6 +99,7 @@ SPEC = FormSpec(
     extra=ExtraFields((NODE,)),
     engine=TargetEngine(facts.node_id),
     side=facts.side,
+    networks=facts.watched_networks,
     checks=facts.checks,
     compiled=new_container,
 )

@@ -7,9 +7,8 @@ from dataclasses import replace
 
 from backends.change.candidates import Candidate
 from backends.change.cli.flags import Section
-from backends.change.diagnostic import DiagnosticLevel
 from backends.change.names import find_container, find_network
-from backends.change.network.addresses import address_problem, choices, describe_capacity, free_addresses, subnets_of
+from backends.change.network.addresses import describe_capacity, free_addresses
 from backends.change.network.paths import gateway_network
 from backends.change.network.requests import NetworkConnect
 from backends.change.network.users import seen_from
@@ -21,7 +20,8 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
 from backends.util.wording import plural
 from tui.forms.lines import good, quiet, wrapped
-from tui.forms.spec import FieldOffer, FieldSpec, FormData, FormSpec, FormView, TargetEngine
+from tui.forms.network.address import address_field
+from tui.forms.spec import FieldSpec, FormData, FormSpec, FormView, TargetEngine
 from tui.text.span import Line
 from tui.views.details.network.connect import effect_rows, shares_network
 from tui.views.locations import Location
@@ -64,7 +64,7 @@ def _why_not(network: Network, container: Container | None, snapshot: Snapshot) 
     if network.ingress or (network.is_swarm and not network.attachable):
         return "not attachable"
     use = related.addresses(network)
-    return "full" if use.size is not None and not use.free and not use.estimated else ""
+    return "full" if use.free == 0 and not use.estimated else ""
 
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
@@ -137,33 +137,6 @@ def alias_hint(view: FormView) -> Line | None:
     if not view.list("alias"):
         return quiet("extra DNS name")
     return good("free") if not view.errors("alias") else None
-
-
-def _address_field(flag: str, version: int) -> FieldSpec:
-    """Returns the field for the container's IPv4 or IPv6 address."""
-
-    def hint(view: FormView) -> Line | None:
-        network, text = network_of(view), view.text(flag)
-        if not text:
-            if network is not None and not subnets_of(network, version):
-                return quiet(f"the network has no IPv{version}")
-            return quiet("automatic if empty")
-        if network is None or view.errors(flag) or address_problem(text, version, network)[0]:
-            return None
-        return good("free")
-
-    def suggest(view: FormView, typed: str) -> Sequence[Candidate]:
-        network = network_of(view)
-        addresses = choices(network, view.snapshot, typed, version) if network is not None else ()
-        return tuple(Candidate(c.address, c.description if c.free else f"in use: {c.description}") for c in addresses)
-
-    def offer(view: FormView) -> FieldOffer | None:
-        network = network_of(view)
-        if network is None or not any(f.severity is DiagnosticLevel.ERROR for f in view.errors(flag)):
-            return None
-        return FieldOffer.first_of(free_addresses(network, view.snapshot, version, 1))
-
-    return FieldSpec(f"IPv{version}", hint=hint, offer=offer, suggest=suggest)
 
 
 def priority_hint(view: FormView) -> Line | None:
@@ -249,8 +222,8 @@ SPEC = FormSpec(
             hint=alias_hint,
             words="aliases, network-alias, dns name",
         ),
-        "ip": _address_field("ip", 4),
-        "ip6": _address_field("ip6", 6),
+        "ip": address_field("ip", 4, network_of),
+        "ip6": address_field("ip6", 6, network_of),
         "link-local-ip": FieldSpec("Link-local", "Additional addresses of the interface, 169.254.0.0/16."),
         "gw-priority": FieldSpec(
             "Gateway priority",

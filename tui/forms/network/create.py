@@ -77,6 +77,7 @@ FIELDS = {
         "Reserved addresses",
         "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN.",
         words="aux_addresses, exclude",
+        suggest=facts.reserved_list,
     ),
     "opt": FieldSpec("Other options", suggest=facts.option_list, words="driver_opts, options"),
     "label": FieldSpec("Labels"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
+from itertools import islice
 
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from, note, warning
@@ -28,6 +29,8 @@ from tui.views.details.network.driver_facts import DRIVERS
 
 #: Maximum number of subnets shown.
 _MAX_SUBNETS = 13
+#: Addresses are suggested from this many at the start of a subnet.
+_MAX_OFFERED = 256
 #: Bytes added to each packet by VXLAN, and additionally by ESP on an encrypted overlay.
 VXLAN_BYTES, ESP_BYTES = 50, 30
 
@@ -71,6 +74,15 @@ def parents(machine: NodeRoutes | None) -> list[HostInterface]:
 def free_subnets(view: FormView, near: subnets.Subnet | None = None) -> tuple[str, ...]:
     """Returns unused subnets to suggest for the new network. If the subnet ``near`` is given, they are close to it."""
     return suggest_subnets(near, view.snapshot, used(view), is_overlay(view))
+
+
+def _competing(view: FormView) -> list[UsedSubnet]:
+    """Returns the subnets that Docker's allocator skips for the new network."""
+    return subnets.competing(used(view), view.snapshot, is_overlay(view))
+
+
+def _free_in_pools(view: FormView) -> tuple[str, ...]:
+    return subnets.free_subnets(_competing(view), subnets.pools(view.snapshot, is_overlay(view)))
 
 
 def node_id(view: FormView) -> str:
@@ -153,16 +165,13 @@ def size_of(text: str) -> str:
 
 
 def subnet_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the subnet field: the size of the entered subnet.
-
-    If the field is empty, the hint shows the subnet that would be used by default.
-    """
+    """Returns the hint beside the subnet field: the size of the entered subnet, or of an automatic one."""
     texts = view.list("subnet")
     if not texts:
         if driver(view) not in ("bridge", "overlay") or view.text("config-from"):
             return quiet("automatic") if driver(view) not in LAN_DRIVERS else quiet("LAN subnet")
-        first = free_subnets(view)
-        return quiet(f"{first[0]} if empty" if first else "")
+        free = _free_in_pools(view)
+        return quiet(f"a free /{free[0].partition('/')[2]} if empty" if free else "")
     if any(f.severity > DiagnosticLevel.NOTE for f in view.errors("subnet")):
         return None
     size = size_of(texts[0]) if len(texts) == 1 else plural(len(texts), "subnet")
@@ -374,6 +383,16 @@ def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
     return tuple(option for option in options if option.text.startswith(typed))
 
 
+def reserved_list(view: FormView, typed: str) -> Sequence[Candidate]:
+    """Completes ``NAME=`` with addresses of the entered subnets that neither the gateway nor another name has."""
+    name, equals, start = typed.partition("=")
+    taken = {*view.list("gateway"), *(text.partition("=")[2] for text in view.list("aux-address") if text != typed)}
+    # Without a gateway, Docker takes the first address.
+    hosts = (str(host) for subnet in _subnets(view) for host in islice(subnet.hosts(), 1, _MAX_OFFERED))
+    free = (host for host in hosts if equals and host.startswith(start) and host not in taken)
+    return tuple(Candidate(f"{name}={host}", "free") for host in islice(free, 3))
+
+
 def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """Returns completions for the parent interface of a macvlan or ipvlan network.
 
@@ -494,7 +513,7 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     rows: list[Line] = [heading(title, ((summary, "muted"),) if len(summary) < cells - len(title) - 2 else (), cells)]
     if len(summary) >= cells - len(title) - 2:
         rows += wrapped(summary, cells, limit=2)
-    allocated = [t for t in used(view) if t.network is not None and t.network.is_swarm == overlay]
+    allocated = [t for t in _competing(view) if t.network is not None]
     count = total = 0
     for base, size in pools:
         pool = subnets.read(base)
@@ -505,7 +524,7 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     bar = gauge(count, total, max(8, min(30, cells - 20)), "")
     rows.append(line(bar, (f"  {number(count)} of {number(total)}", "muted")))
     free = free_subnets(view)
-    text = f"next free: {', '.join(free)}" if free else f"{sym('fail')} exhausted: enter a subnet"
+    text = f"free: {', '.join(free)}" if free else f"{sym('fail')} exhausted: enter a subnet"
     rows += wrapped(text, cells, "muted" if free else "err", limit=2)
     return rows
 
@@ -514,7 +533,7 @@ def _capacity(view: FormView, cells: int) -> list[Line]:
     """Renders how many services or containers fit in the subnet of the network being created."""
     subnet = next((s for s in _subnets(view) if isinstance(s, IPv4Network)), None)
     if subnet is None:
-        free = free_subnets(view) if driver(view) in ("bridge", "overlay") else ()
+        free = _free_in_pools(view) if driver(view) in ("bridge", "overlay") else ()
         read = subnets.read(free[0]) if free else None
         subnet = read if isinstance(read, IPv4Network) else None
     if subnet is None:

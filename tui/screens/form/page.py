@@ -127,6 +127,7 @@ class FormPage(OwnKeysPage):
         self.equal_rule = TitleRule(id="form-equal-rule")
         self.equal = LinesView(id="form-equal", margin=0)
         self._idle: frozenset[str] = frozenset()
+        self._networks: frozenset[str] = frozenset()
         self._grown = 0
         """Unused rows that a long command takes from the fields; negative if a short one gives them its own."""
         self.lay_out(lambda width, height: regions(width, height, self._grown))
@@ -317,7 +318,7 @@ class FormPage(OwnKeysPage):
     @property
     def interest(self) -> Interest:
         own = self.form.spec.verb.needs if self.form is not None else frozenset()
-        return Interest(_VALIDATED_KINDS | {Kind.TASK} | ALWAYS | own)
+        return Interest(_VALIDATED_KINDS | {Kind.TASK} | ALWAYS | own, networks=self._networks)
 
     def focus_pane(self) -> None:
         self.fields.focus()
@@ -665,6 +666,9 @@ class FormPage(OwnKeysPage):
                 self._show_side(current, self.side)
             self._show_command(current)
         self._idle = idle_actions(current)
+        if (networks := current.spec.networks(current.view)) != self._networks:
+            self._networks = networks
+            self.ui.subscriptions.watch_soon()
         self.ui.redraw_footer()
 
     def _key_of(self, name: str) -> str:

@@ -9,10 +9,12 @@ from itertools import islice
 from backends.model import EMPTY, ContainerDetail, Key, Kind, LinkState
 from backends.model.api import Interest
 from backends.model.wire.decode import config_content, container_detail
-from backends.state.relations import node_of
+from backends.state.relations import node_of, relations
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import ABSENT, GONE, InspectPage
+from tui.screens.pages.network.aliases import MemberAliases
 from tui.text.span import BLANK, Line
+from tui.views.bridge import Frame
 from tui.views.details.activity import activity_lines, happened
 from tui.views.details.describe import describe
 from tui.views.details.machines.access import is_blocked, missing_line
@@ -20,7 +22,7 @@ from tui.views.details.objects import name_of
 from tui.views.details.storage import content_rows
 from tui.views.locations import Location
 from tui.views.render import RenderContext
-from tui.views.tables.interest import load_interest
+from tui.views.tables.interest import MAX_SERVICES, load_interest
 from tui.widgets.frame.states import connecting, not_recorded
 
 #: Object types that are fetched from the engine only while something on screen needs them.
@@ -47,12 +49,20 @@ class DescribePage(InspectPage):
     def forget(self) -> None:
         self._container: ContainerDetail | None = None
         self._content: bytes | None = None
+        self._aliases = MemberAliases()
 
     async def fetch(self, key: Key) -> None:
         if key.kind is Kind.CONFIG:
             self._content = config_content(await self.ui.cluster.inspect(key))
         elif key.kind is Kind.CONTAINER:
             self._container = container_detail(await self.ui.cluster.inspect(key))
+        elif key.kind is Kind.NETWORK:
+            await self._aliases.fetch(self.ui.cluster, key)
+
+    def frame(self, frame: Frame) -> None:
+        super().frame(frame)
+        if self._aliases.has_new_members(frame.ctx.snapshot, self.location.scope[-1]):
+            self._start_inspect()
 
     def text(self) -> str:
         return super().text() if self._content is None else self._content.decode("utf-8", "replace")
@@ -62,6 +72,8 @@ class DescribePage(InspectPage):
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         key = self.location.scope[-1]
+        if key.kind is Kind.NETWORK:
+            ctx = replace(ctx, snapshot=self._aliases.added_to(ctx.snapshot))
         detail = describe(key, self._command.supply(self.ui, ctx, key), width, self._container)
         if detail is not None:
             if self._content is None:
@@ -107,6 +119,10 @@ class DescribePage(InspectPage):
                 kinds, services = kinds | {Kind.CONTAINER}, services | {task.service_id}
             elif key.kind in _LISTED:
                 kinds |= {key.kind}
+            elif key.kind is Kind.NETWORK:
+                kinds |= {Kind.CONTAINER}  # its standalone members
+                users = relations(self._ctx.snapshot).users(key).services if self._ctx else ()
+                services |= {service.id for service in users[:MAX_SERVICES]}
             elif key.kind is Kind.STACK:
                 kinds |= {Kind.CONFIG}  # its revisions
         metrics = load_interest(self._ctx.snapshot if self._ctx else EMPTY, self.targets)

@@ -195,9 +195,10 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
         return
     rows = [(line(a.network), line(_address(a)), ((a.mac if sheet.full else a.gateway, "muted"),)) for a in attached]
     sheet.grid(("Networks", "address", "MAC" if sheet.full else "gateway"), rows, cuts="m")
-    aliases = sorted({alias for a in attached for alias in a.aliases if not container.id.startswith(alias)})
-    sandbox = labelled("sandbox", extra.sandbox_id[:12] if extra is not None else "")
-    sheet.text(spaced(sandbox, labelled("aliases", listing(aliases, max_items=6))), hang=2)
+    for attachment in attached:
+        if aliases := container.aliases_of(attachment):
+            sheet.text(labelled("aliases", ", ".join(aliases)), (f" on {attachment.network}", "muted"), hang=2)
+    sheet.text(labelled("sandbox", extra.sandbox_id[:12] if extra is not None else ""))
     if sheet.full and extra is not None:
         sheet.text(labelled("namespace", extra.sandbox_key))
     if container.state == "running" and not sheet.ctx.replay:

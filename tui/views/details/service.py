@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import zip_longest
 
 from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.state.balance import only_node
@@ -30,7 +31,7 @@ from tui.views.details.container import container_name
 from tui.views.details.data import copies_block, copies_line, data_of, storage_text
 from tui.views.details.errors import error_block, last_log_block
 from tui.views.details.load import cpu_line, load_row, memory_line, metric_line, percent, rate_line, traffic_block
-from tui.views.details.sheet import NONE, Sheet, excerpt, host, labelled, one_row, pairs, spaced
+from tui.views.details.sheet import NONE, Sheet, excerpt, grid, host, labelled, one_row, pairs, spaced
 from tui.views.details.task import task_state
 from tui.views.render import Detail, RenderContext
 
@@ -196,21 +197,22 @@ def _replica_loads(sheet: Sheet, key: Key) -> None:
 
 def _networks(sheet: Sheet, service: Service) -> None:
     related = relations(sheet.ctx.snapshot)
-    networks = related.networks_of(service)
+    networks = sorted(related.networks_of(service), key=lambda n: (n.ingress, n.name))
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}
-    rows = [
-        (line(n.name), ((", ".join(n.subnets), "muted"),), line(vips.get(n.id, "")))
-        for n in sorted(networks, key=lambda n: (n.ingress, n.name))
-    ]
+    rows = [(line(n.name), ((", ".join(n.subnets), "muted"),), line(vips.get(n.id, ""))) for n in networks]
     missing = [n.target for n in service.networks if related.network(n.target) is None]
     rows += [(line(target), (("not found", "warn"),), ()) for target in missing]
     if not rows:
         sheet.head("Networks", "none")
         return
-    sheet.grid(("Networks", "subnet", "virtual IP"), rows, cuts="m")
-    aliases = sorted({a for n in service.networks for a in n.aliases if a != service.name})
-    if aliases:
-        sheet.text(("aliases  ", "muted"), ", ".join(aliases), hang=2)
+    head, *network_rows = grid(("Networks", "subnet", "virtual IP"), rows, sheet.cells, cuts="m")
+    sheet.gap()
+    sheet.rows.append(head)
+    for row, network in zip_longest(network_rows, networks):
+        sheet.rows.append(row)
+        if network is not None and not network.ingress:
+            names = ", ".join((service.name, *related.aliases(service, network)))
+            sheet.text(("names  ", "muted"), names, indent=2, hang=7)
     reach = related.reaches(service)
     groups: dict[str, list[str]] = {}
     for other in reach:

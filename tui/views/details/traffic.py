@@ -300,8 +300,10 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     if report.networks:
         sheet.head("Unused networks", since)
         for network in report.networks[:_MAX_ROWS]:
-            names = listing([service.name for service in related.services_on(network)])
-            sheet.text(network.name, (f"   {names or 'no services attached'}", "muted"), hang=2)
+            names = listing(related.service_names_on(network)) or "no services attached"
+            if related.is_partly_known(network):
+                names = "on this node; other nodes unknown"
+            sheet.text(network.name, (f"   {names}", "muted"), hang=2)
         sheet.more(len(report.networks) - _MAX_ROWS)
 
 

@@ -217,6 +217,7 @@ SERVICES: TableSpec[Service] = TableSpec(
         "image": lambda r, ctx: r.image,
         "stack": lambda r, ctx: r.stack,
         "network": _networks,
+        "alias": lambda r, ctx: " ".join(alias for network in r.networks for alias in network.aliases),
         "port": lambda r, ctx: " ".join(str(p.published) for p in r.ports),
         "address": lambda r, ctx: " ".join(v.address.partition("/")[0] for v in r.virtual_ips),
         "label": lambda r, ctx: labels_text(r.labels),

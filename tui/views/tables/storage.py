@@ -54,6 +54,7 @@ def _used(item: _Any, ctx: RenderContext) -> str:
 
 _USER_FIELDS = {
     "services containers": "The names of its users, without the services' own containers",
+    "services_complete": "False on a worker, which knows no services: `containers` then has their containers too",
 }
 
 
@@ -66,7 +67,8 @@ def _users(item: _Any, ctx: RenderContext) -> Record:
     users = relations(ctx.snapshot).users(item.key)
     names = user_names(item.key, ctx.snapshot)
     count = len(users.services)
-    return {"services": list(names[:count]), "containers": list(names[count:])}
+    is_complete = not ctx.snapshot.lacks_swarm_state
+    return {"services": list(names[:count]), "containers": list(names[count:]), "services_complete": is_complete}
 
 
 _VOLUME_FIELDS = {

@@ -112,7 +112,7 @@ def test_subnet_is_checked_against_networks_and_routes() -> None:
     assert "✗ 10.20.0.0/16      eth0, all nodes" in side
     assert "✓ 10.0.1.0/24       app" in side
     assert "? w2                down, skipped" in side
-    assert "next free: 10.0.3.0/24" in side
+    assert "free: 10.0.3.0/24" in side
     # WHEN the offer is taken THEN it is one of the pool, and the form is right
     assert form.accept_offer()
     assert form.values["subnet"] == ("10.0.3.0/24",)
@@ -293,3 +293,18 @@ def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert SPEC.fields["subnet"].hint(form.view) is None
     assert "Not checked against any node's routes. m1: not checked" in str(form.view.errors("subnet"))
+
+
+def test_a_bridge_is_offered_the_subnets_that_are_free_on_its_node() -> None:
+    # GIVEN bridges that only the manager has
+    snapshot = _snapshot(links={"w1": Link(endpoint="ssh://w1", node_id="w1", state=LinkState.LIVE)})
+    offer = SPEC.fields["subnet"].offer
+    # THEN their subnets are free on another node
+    assert offer(_form(snapshot, driver="bridge").view).values == ("172.19.0.0/16",)
+    assert offer(_form(snapshot, driver="bridge", node="w1").view).values == ("172.17.0.0/16",)
+    assert _text(SPEC.fields["subnet"].hint(_form(snapshot, driver="bridge").view)) == "a free /16 if empty"
+
+
+def test_reserved_addresses_are_offered_from_the_free_ones() -> None:
+    form = _form(subnet="10.7.0.0/24", gateway="10.7.0.2", aux_address="nas=10.7.0.3")
+    assert SPEC.fields["aux-address"].suggest(form.view, "printer=")[0].text == "printer=10.7.0.4"

@@ -33,7 +33,7 @@ def blocker_rows(
     if lost:
         top += hanging_rows(bullet("look"), " ".join(lost), cells)
     unchecked = f"not checked  {format_unchecked(missing)}: a container there may also be using it"
-    advice = "A network in use cannot be replaced: create the new one first (N), then move the services."
+    advice = "To change an overlay's settings, keep it and press E on it. N creates another network."
     end = [
         *(wrapped(unchecked, cells, "muted", limit=3) if missing else ()),
         *(wrapped(advice, cells) if lost else ()),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from backends.change.network.paths import gateway_network, peers
+from backends.change.network.paths import describe_peers, gateway_network, peers
 from backends.model import Container, Network, Snapshot
 from backends.util.wording import listing
 from tui.text.fit import wrapped
@@ -44,13 +44,13 @@ def effect_rows(
         rows.append(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")))
     reached = peers(container, network, snapshot)
     names = listing([*aliases, container.name, container.id[:12]], 5)
-    who = f"{listing(reached, 3) or 'containers connected later'}, using the names {names}"
+    who = f"{describe_peers(reached, network, snapshot, 3) or 'containers connected later'}, using the names {names}"
     if network.name == "bridge" and not network.is_swarm:
         who = "by IP only: the default bridge has no DNS"
     lifetime = f"across restarts of {container.name}, until it is recreated"
     if container.service_name:
         lifetime = f"until this task ends: the next task of {container.service_name} will not be connected"
-    reach = listing(reached, 6) or "no other container yet"
+    reach = describe_peers(reached, network, snapshot, 6) or "no other container yet"
     for title, text in (("Can reach", reach), ("Reachable from", who), ("Stays connected", lifetime)):
         rows += [BLANK, ((title, "strong bold"),), *wrapped(text, cells, limit=7)]
     return rows

@@ -100,7 +100,7 @@ def _has_own_row(container: Container, snapshot: Snapshot) -> bool:
 def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointRow:
     """Returns a task's endpoint on ``network``.
 
-    The MAC address and aliases are known only if dnet-tui is connected to the task's node.
+    The MAC address is known only if dnet-tui is connected to the task's node.
     """
     related = relations(snapshot)
     container = related.container_of(task)
@@ -109,6 +109,9 @@ def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointR
     addresses = [a for n in task.networks if n.network_id == network.id for a in n.addresses]
     v4 = next((host(a) for a in addresses if ":" not in a), "") or (attached.ipv4 if attached else "")
     v6 = next((host(a) for a in addresses if ":" in a), "") or (attached.ipv6 if attached else "")
+    aliases = container.aliases_of(attached) if container and attached else ()
+    if service := snapshot.services.get(task.service_id):
+        aliases = related.aliases(service, network)
     return EndpointRow(
         key=task.key,
         name=relations(snapshot).task_name(task),
@@ -119,7 +122,7 @@ def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointR
         mac=attached.mac if attached and attached.mac else inspected.mac if inspected else "",
         gateway=attached.gateway if attached else "",
         endpoint_id=attached.endpoint_id if attached else inspected.endpoint_id if inspected else "",
-        aliases=attached.aliases if attached else (),
+        aliases=aliases,
         task=task,
         container=container,
     )
@@ -137,7 +140,7 @@ def container_endpoint(container: Container, network: Network, snapshot: Snapsho
         mac=attached.mac,
         gateway=attached.gateway,
         endpoint_id=attached.endpoint_id,
-        aliases=attached.aliases,
+        aliases=container.aliases_of(attached),
         container=container,
     )
 
@@ -185,14 +188,17 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
     """Builds an endpoint's detail view: its addresses, and all networks of its container."""
     snapshot = ctx.snapshot
     network = snapshot.networks.get(row.network_id)
-    node = snapshot.nodes.get(row.node_id)
+    node_name = snapshot.node_name(row.node_id) if row.node_id else ""
     sheet = Sheet(ctx, cells)
     sheet.fact("state", endpoint_state_line(row, ctx), ", the engine's load balancer" if row.balancer else "")
     driver = f"{network.driver} {', '.join(network.subnets)}" if network else ""
     sheet.fact("network", spaced(network.name if network else row.network_id[:12], (driver, "muted")))
-    sheet.fact("node", node.name if node else row.node_id[:12])
+    sheet.fact("node", node_name)
     service = snapshot.services.get(row.service_id)
-    sheet.fact("belongs to", f"service {service.name}" if service else "")
+    service_name = row.container.service_name if row.container else ""
+    if service is not None:
+        service_name = service.name
+    sheet.fact("belongs to", f"service {service_name}" if service_name else "")
     sheet.head("Endpoint", "an interface on the network")
     sheet.fact("IPv4", row.ipv4)
     sheet.fact("IPv6", row.ipv6)
@@ -214,7 +220,7 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
     command = command_line("docker network inspect --verbose", network.name) if network else ""
     compact = (
         one_row("state", endpoint_state_line(row, ctx), cells=cells),
-        one_row("node", node.name if node else row.node_id[:12], cells=cells),
+        one_row("node", node_name, cells=cells),
         one_row("address", spaced(row.ipv4, row.ipv6, (row.mac, "muted")), cells=cells),
         one_row("aliases", listing(row.aliases, max_items=5) or ("none known", "muted"), cells=cells),
     )

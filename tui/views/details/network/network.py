@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from backends.model import Network, Snapshot
+from collections.abc import Sequence
+
+from backends.model import Network, Service, Snapshot
 from backends.state.addresses import AddressUse
 from backends.state.health import network_health
 from backends.state.relations import relations
@@ -10,9 +12,8 @@ from backends.util.quoting import command_line
 from backends.util.redaction import redacted
 from backends.util.wording import listing
 from tui.text.ago import ago, number, plural
-from tui.text.fit import width
-from tui.text.names import shorten_name
-from tui.text.span import Line, line
+from tui.text.fit import width, wrap_line
+from tui.text.span import Line, line, muted
 from tui.text.symbols import gauge, health_state, state, sym
 from tui.views.details.network.driver_facts import driver_fact
 from tui.views.details.network.endpoint import EndpointRow, endpoint_state_line, endpoints_of
@@ -21,6 +22,7 @@ from tui.views.render import Detail, RenderContext
 
 #: Maximum number of rows in the detail pane's endpoint tree. The full-screen view shows all of them.
 _TREE = 14
+_ELSEWHERE = "other nodes unknown"
 
 
 def address_use(network: Network, snapshot: Snapshot) -> tuple[AddressUse, str]:
@@ -60,6 +62,8 @@ BUILT_IN = {
 
 def used_line(use: AddressUse, style: str = "") -> Line:
     """Formats address usage as ``12 of 253``, coloured when the subnet is filling up."""
+    if use.partial:
+        return ((f"? of {number(use.size)}" if use.size else "unknown", "muted"),)
     if use.size is None:
         return ((number(use.used), "muted"),) if use.used else ()
     sign = "~" if use.estimated and use.used else ""
@@ -74,6 +78,10 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
     if network.config_only:
         return state("none", "config-only: a template for other networks")
     rows = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
+    if relations(ctx.snapshot).is_partly_known(network):
+        if not rows:
+            return state("unknown", f"no endpoint on this node; {_ELSEWHERE}")
+        return state("ready", f"in use by {plural(len(rows), 'endpoint')} on this node; {_ELSEWHERE}")
     services = relations(ctx.snapshot).services_on(network)
     if not rows and not services:
         return state("unknown", "use unknown") if network.has_unknown_users else state("unused", "not in use")
@@ -117,10 +125,15 @@ def _addresses(sheet: Sheet, network: Network) -> None:
     configs = network.ipam.configs
     if not configs and use.size is None:
         return
-    sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "usage counted by dnet-tui")
+    if use.partial:
+        sheet.head("Addresses", "usage unknown: ask a manager")
+    elif use.estimated:
+        sheet.head("Addresses", "estimated: not all tasks are listed")
+    else:
+        sheet.head("Addresses", "usage counted by dnet-tui")
     for index, config in enumerate(configs):
         bar: Line = ()
-        if index == 0 and use.size and not network.has_unknown_users:
+        if index == 0 and use.size and not use.partial and not network.has_unknown_users:
             text = f"  {number(use.used)} used, {number(use.free)} free"
             cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(text)))
             bar = line("   ", gauge(use.used, use.size, cells, style or "ok"), text)
@@ -134,31 +147,20 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         (use.containers, "for containers"),
         (use.balancers, "for load balancers"),
     )
-    sheet.note(", ".join(f"{count} {label}" for count, label in parts if count))
+    counts = ", ".join(f"{count} {label}" for count, label in parts if count)
+    sheet.note(f"on this node: {counts}" if counts and use.partial else counts)
     if network.ipam.driver not in ("", "default"):
         sheet.fact("IPAM", network.ipam.driver)
 
 
 def _tree(sheet: Sheet, network: Network) -> None:
     ctx = sheet.ctx
-    snapshot = ctx.snapshot
-    related = relations(snapshot)
-    rows = [r for r in endpoints_of(network, snapshot) if not r.balancer]
-    services = related.services_on(network)
-    if not rows and not services:
+    groups = _groups(network, ctx.snapshot)
+    if not groups:
         return
-    sheet.head("Endpoints", f"network {sym('to')} endpoint {sym('to')} container")
+    partial = relations(ctx.snapshot).is_partly_known(network)
+    sheet.head("Endpoints", "on this node only" if partial else f"network {sym('to')} endpoint {sym('to')} container")
     sheet.text((network.name, "bold"), (f" {network.driver}, {', '.join(network.subnets) or 'no subnet'}", "muted"))
-    groups: list[tuple[Line, list[EndpointRow]]] = []
-    for service in services:
-        vip = next((host(v.address) for v in service.virtual_ips if v.network_id == network.id), "")
-        address = line(("   virtual IP ", "muted"), vip) if vip else (("   no virtual IP", "muted"),)
-        members = [r for r in rows if r.service_id == service.id]
-        groups.append((line((service.name, ""), address), members))
-    ids = {s.id for s in services}
-    standalone = [r for r in rows if r.service_id not in ids]
-    if standalone:
-        groups.append(((("standalone containers", "muted"),), standalone))
     left = 10_000 if sheet.full else _TREE
     cut = 0
     for index, (title, members) in enumerate(groups):
@@ -166,23 +168,58 @@ def _tree(sheet: Sheet, network: Network) -> None:
         if left <= 0:
             cut += 1 + len(members)
             continue
-        sheet.text(("└─ " if last else "├─ ", "line"), title, hang=3)
+        _branch(sheet, "└─ " if last else "├─ ", title)
         left -= 1
         shown = members[: max(left, 0)]
         for number_, row in enumerate(shown):
             tip = number_ == len(shown) - 1 and len(shown) == len(members)
             branch = ("   " if last else "│  ") + ("└─ " if tip else "├─ ")
-            sheet.text((branch, "line"), _leaf(row, ctx), hang=9)
+            _branch(sheet, branch, _leaf(row, ctx))
         left -= len(shown)
         cut += len(members) - len(shown)
     sheet.more(cut)
 
 
+def _branch(sheet: Sheet, prefix: str, text: Line) -> None:
+    """Adds an entry of the tree. If it wraps, the tree's lines continue beside it."""
+    below = prefix.replace("├─", "│ ").replace("└─", "  ")
+    for index, part in enumerate(wrap_line(text, sheet.cells - len(prefix), indent=2)):
+        sheet.rows.append(line((below if index else prefix, "line"), part))
+
+
+def _groups(network: Network, snapshot: Snapshot) -> list[tuple[Line, list[EndpointRow]]]:
+    """Returns the title and the endpoints of each service on the network, and then of its other containers."""
+    rows = [r for r in endpoints_of(network, snapshot) if not r.balancer]
+    groups: list[tuple[Line, list[EndpointRow]]] = []
+    services = relations(snapshot).services_on(network)
+    for service in services:
+        vip = next((host(v.address) for v in service.virtual_ips if v.network_id == network.id), "")
+        address = labelled("virtual IP", vip) or muted("no virtual IP")
+        aliases = _aliases(relations(snapshot).aliases(service, network))
+        groups.append((spaced(service.name, address, aliases), [r for r in rows if r.service_id == service.id]))
+    ids = {s.id for s in services}
+    others: dict[str, list[EndpointRow]] = {}
+    for row in rows:
+        if row.service_id not in ids:
+            others.setdefault(row.container.service_name if row.container else "", []).append(row)
+    standalone = others.pop("", [])
+    unknown = muted("virtual IP and aliases unknown") if relations(snapshot).is_partly_known(network) else ()
+    groups += [(spaced(name, unknown), members) for name, members in sorted(others.items())]
+    if standalone:
+        is_certain = all(row.task or row.container for row in standalone)
+        groups.append((muted("standalone containers" if is_certain else "other endpoints"), standalone))
+    return groups
+
+
+def _aliases(aliases: Sequence[str]) -> Line:
+    return labelled("alias" if len(aliases) == 1 else "aliases", ", ".join(aliases))
+
+
 def _leaf(row: EndpointRow, ctx: RenderContext) -> Line:
     node = ctx.snapshot.nodes.get(row.node_id)
     symbol = endpoint_state_line(row, ctx)[0]
-    where = f"   {node.name}" if node else ""
-    return line(symbol, f" {row.ipv4 or row.ipv6 or '-'}  ", row.name, (where, "muted"))
+    endpoint = line(symbol, f" {row.ipv4 or row.ipv6 or '-'}  ", row.name)
+    return spaced(endpoint, muted(node.name) if node else (), () if row.service_id else _aliases(row.aliases))
 
 
 def vni(network: Network) -> str:
@@ -212,17 +249,29 @@ def _driver(sheet: Sheet, network: Network) -> None:
 def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     use, style = address_use(network, ctx.snapshot)
     related = relations(ctx.snapshot)
-    services = [s.name for s in related.services_on(network)]
+    services = listing([_with_aliases(s, network, ctx.snapshot) for s in related.services_on(network)], max_items=6)
+    if use.partial:
+        local = listing(related.service_names_on(network), max_items=6)
+        services = f"{local} on this node; {_ELSEWHERE}" if local else "unknown"
     endpoints = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
     ends = [f"{r.name} {host(r.ipv4)}" for r in endpoints]
     bar: Line = ()
-    if use.size and not network.has_unknown_users:
+    if use.partial:
+        bar = muted("  usage unknown: ask a manager")
+    elif use.size and not network.has_unknown_users:
         bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), style), "  ", used_line(use, style))
     return (
         one_row("state", network_state_line(network, ctx)),
         one_row("scope", _scope(network, ctx.snapshot)),
         one_row("addresses", ", ".join(network.subnets) or NONE, bar),
-        one_row("services", shorten_name(listing(services, max_items=6), cells - 10) or NONE),
-        one_row("endpoints", listing(ends, max_items=6) or NONE),
+        one_row("services", services or NONE, cells=cells),
+        one_row("endpoints", listing(ends, max_items=6) or (muted("none on this node") if use.partial else NONE)),
         one_row("driver", spaced(network.driver, (flags(network), "muted"))),
     )
+
+
+def _with_aliases(service: Service, network: Network, snapshot: Snapshot) -> str:
+    """Formats ``db (ledger, books)``. A stack's service always has its short name as an alias, which is left out."""
+    short_name = service.name.removeprefix(f"{service.stack}_")
+    aliases = [alias for alias in relations(snapshot).aliases(service, network) if alias != short_name]
+    return f"{service.name} ({', '.join(aliases)})" if aliases else service.name

@@ -107,6 +107,7 @@ def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
     containers = {c.id for n in networks for c in related.containers_in(n)}
     users = [plural(len(services), "service")] if services else []
     users += [plural(len(containers), "container") + " on connected nodes"] if containers else []
+    users += ["other nodes unknown"] if any(map(related.is_partly_known, networks)) else []
     sheet.fact("in use by", ", ".join(users) or NONE)
     if nodes and row.plugin:
         sheet.fact("nodes", listing(nodes, max_items=6))

@@ -62,6 +62,8 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
     if network is None or not network.is_swarm:
         return ()
     snapshot = ctx.snapshot
+    if snapshot.lacks_swarm_state:
+        return ((("This node only: the other nodes' endpoints are known to the managers.", "faint"),),)
     connected = {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
     # A node that does not use the network has nothing to report.
     using = {task.node_id for task in relations(snapshot).tasks_in(network.id) if task.state == "running"}

@@ -86,12 +86,14 @@ def _used(network: Network, ctx: RenderContext) -> Line:
 
 def _used_fraction(network: Network, ctx: RenderContext) -> float:
     use = relations(ctx.snapshot).addresses(network)
-    return use.used / use.size if use.size else -1.0
+    return use.used / use.size if use.size and not use.partial else -1.0
 
 
 def _used_count(network: Network, ctx: RenderContext) -> float:
     use = relations(ctx.snapshot).addresses(network)
-    return use.used if (use.used or use.size) and not network.has_unknown_users else -1.0
+    if use.partial or network.has_unknown_users:
+        return -1.0
+    return use.used if use.used or use.size else -1.0
 
 
 def endpoint_count(network: Network, snapshot: Snapshot) -> int:
@@ -104,13 +106,30 @@ def endpoint_count(network: Network, snapshot: Snapshot) -> int:
     return len(tasks) + sum(1 for c in related.containers_in(network) if c.task_id not in task_ids and has_addresses(c))
 
 
+def _count(count: int, network: Network, ctx: RenderContext) -> Line:
+    """Formats a number of members. If only this node's are known, that is ``2+``, or ``?`` for none."""
+    if relations(ctx.snapshot).is_partly_known(network):
+        return muted(f"{count:,}+" if count else "?")
+    return count_cell(count)
+
+
+def _known(count: int, network: Network, ctx: RenderContext) -> int:
+    """Returns a count for sorting and comparing; -1, which matches no comparison, if it is only this node's."""
+    return -1 if relations(ctx.snapshot).is_partly_known(network) else count
+
+
 def _service_count(network: Network, ctx: RenderContext) -> int:
-    return len(relations(ctx.snapshot).services_on(network))
+    return len(relations(ctx.snapshot).service_names_on(network))
 
 
 def _services(network: Network, ctx: RenderContext) -> Line:
     count = _service_count(network, ctx)
-    return count_cell(count) if count or network.is_swarm else ()
+    return _count(count, network, ctx) if count or network.is_swarm else ()
+
+
+def _aliases(network: Network, ctx: RenderContext) -> str:
+    related = relations(ctx.snapshot)
+    return " ".join(alias for service in related.services_on(network) for alias in related.aliases(service, network))
 
 
 def _flags(network: Network, ctx: RenderContext) -> Line:
@@ -133,12 +152,14 @@ def _note(ctx: RenderContext, location: Location) -> str:
     if location.scope or not ctx.snapshot.in_swarm:
         return ""
     swarm = sum(1 for n in ctx.snapshot.networks.values() if n.is_swarm)
-    return f"{swarm} swarm, {len(ctx.snapshot.networks) - swarm} local"
+    seen = " known here" if ctx.snapshot.lacks_swarm_state else ""
+    return f"{swarm} swarm{seen}, {len(ctx.snapshot.networks) - swarm} local"
 
 
 _FIELDS = {
     "id name driver scope node node_id subnets[subnet gateway] internal attachable ingress encrypted ipv6": "",
     "config_only services stack created labels": "",
+    "services_complete": "False on a worker, where `services` has only those with a task on that node",
 }
 
 
@@ -159,7 +180,8 @@ def _record(n: Network, ctx: RenderContext) -> Record:
         "encrypted": n.driver == "overlay" and n.encrypted,
         "ipv6": n.ipv6,
         "config_only": n.config_only,
-        "services": [s.name for s in relations(ctx.snapshot).services_on(n)],
+        "services": list(relations(ctx.snapshot).service_names_on(n)),
+        "services_complete": not relations(ctx.snapshot).is_partly_known(n),
         "stack": n.stack,
         "created": stamp(n.created),
         "labels": dict(n.labels),
@@ -173,8 +195,24 @@ _COLUMNS: tuple[Column[Network], ...] = (
         "subnet", "SUBNET", 16, lambda r, ctx: muted(_subnet(r, ctx) or "none"), _subnet, drop_order=4, sort_key="B"
     ),
     count_column("used", "USED", 11, _used_fraction, _used, keep=True, sort_key="U"),
-    count_column("endpoints", "ENDPTS", 6, lambda r, ctx: endpoint_count(r, ctx.snapshot), drop_order=2, sort_key="P"),
-    count_column("services", "SVCS", 4, _service_count, _services, drop_order=1, sort_key="S"),
+    count_column(
+        "endpoints",
+        "ENDPTS",
+        6,
+        lambda r, ctx: _known(endpoint_count(r, ctx.snapshot), r, ctx),
+        lambda r, ctx: _count(endpoint_count(r, ctx.snapshot), r, ctx),
+        drop_order=2,
+        sort_key="P",
+    ),
+    count_column(
+        "services",
+        "SVCS",
+        4,
+        lambda r, ctx: _known(_service_count(r, ctx), r, ctx),
+        _services,
+        drop_order=1,
+        sort_key="S",
+    ),
     Column("flags", "FLAGS", 21, _flags, lambda r, ctx: flags(r), keep=True, sort_key="L", narrow=14),
     Column("gateway", "GATEWAY", 14, lambda r, ctx: muted(commas(*(c.gateway for c in r.ipam.configs))), wide=True),
     text_column("vni", "VNI", 6, lambda r, ctx: vni(r), "muted", align="r", wide=True),
@@ -206,7 +244,8 @@ NETWORKS: TableSpec[Network] = TableSpec(
         "flag": lambda r, ctx: flags(r),
         "stack": lambda r, ctx: r.stack,
         "node": lambda r, ctx: ctx.snapshot.node_name(r.node_id),
-        "service": lambda r, ctx: " ".join(s.name for s in relations(ctx.snapshot).services_on(r)),
+        "service": lambda r, ctx: " ".join(relations(ctx.snapshot).service_names_on(r)),
+        "alias": _aliases,
         "label": lambda r, ctx: labels_text(r.labels),
         "id": lambda r, ctx: r.id,
     },

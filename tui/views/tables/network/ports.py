@@ -34,6 +34,16 @@ def _conflict(row: PublishedAt, ctx: RenderContext) -> Line:
     return ((f"{sym('look')} {row.conflict}", "warn"),) if row.conflict else ()
 
 
+def _note(ctx: RenderContext, location: Location) -> str:
+    return "services' ports unknown" if ctx.snapshot.lacks_swarm_state else ""
+
+
+def _empty(ctx: RenderContext) -> tuple[str, str] | None:
+    if not ctx.snapshot.lacks_swarm_state:
+        return None
+    return "No standalone container publishes a port here.", "Only a manager knows the ports of services."
+
+
 PORTS: TableSpec[PublishedAt] = TableSpec(
     id="ports",
     title="Ports",
@@ -67,6 +77,8 @@ PORTS: TableSpec[PublishedAt] = TableSpec(
     haystack=lambda r, ctx: f"{r.port}/{r.protocol}\n{r.name}:{r.target}\n{r.mode}\n{port_nodes_text(r, ctx)}",
     fault=lambda r, ctx: bool(r.conflict),
     detail=port_detail,
+    note=_note,
+    empty_override=_empty,
     empty=("No published ports.", "docker service create --publish 8080:80 … publishes one on every node."),
     needs=frozenset({Kind.CONTAINER}),
 )
