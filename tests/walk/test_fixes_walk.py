@@ -131,6 +131,21 @@ CASES = {
         "8092:PORT",
         values=(("SERVICE", "xdb"), ("PORT", "80")),
     ),
+    "published on an internal network": FixCase(
+        f"{W} {M}:8093",
+        "docker network create --internal xnet; box xb --network xnet -p 8093:80",
+        "internal-network",
+        "network connect bridge xb",
+    ),
+    "published to localhost on an internal network": FixCase(
+        f"{M} localhost:8093",
+        "docker network create -d overlay --attachable --internal xnet; box xb --network xnet -p 8093:80",
+        "internal-network",
+        "network connect bridge xb",
+    ),
+    "published by a stopped container": FixCase(
+        f"{M} {W}:8093", (W, "box xb -p 8093:80; docker kill xb"), "no-running-task", "docker start xb"
+    ),
     # Names
     "host entry of the service": FixCase(
         "xweb db:80", f"serve xweb {M} --host db:192.0.2.9 {_ON_BACK}", "foreign-name", "--host-rm"
@@ -600,6 +615,18 @@ def test_listener_on_the_address_of_another_network(bench, target):
         run_steps(bench, "docker rm -f xb")
     failed = [hop["name"] for hop in report["hops"] if hop["result"] == "fail"]
     assert (report["cause"], failed) == ("listens-on-other-address", ["listener"]), report
+
+
+@slow
+def test_containers_that_do_not_listen_reach_each_other_by_ping(bench):
+    idle = "for name in xa xb; do docker run -d --name $name --network xnet $BOX sleep 999; done"
+    try:
+        run_steps(bench, f"docker network create xnet; {idle}")
+        without_port, with_port = trace(bench, "xa xb"), trace(bench, "xa xb:80")
+    finally:
+        run_steps(bench, "docker rm -f xa xb; docker network rm xnet")
+    assert (without_port["verdict"], without_port["message"]) == ("reached", "xa reaches xb by ping."), without_port
+    assert with_port["cause"] == "not-listening", with_port
 
 
 @slow

@@ -264,7 +264,7 @@ class FaultCause(StrEnum):
         "port-not-published",
         CauseGroup.DESTINATION,
         "The node does not publish the port, or a response redirects to an unpublished port.",
-        fix="Publishes it, except for a redirect.",
+        fix="Publishes it, except for a redirect or a container whose network ignores `-p`.",
     )
     PROCESS_FROZEN = CauseSpec(
         "process-frozen",
@@ -283,7 +283,7 @@ class FaultCause(StrEnum):
     INTERNAL_NETWORK = CauseSpec(
         "internal-network",
         CauseGroup.NETWORK,
-        "A container has only `--internal` networks, and so no outside access.",
+        "A container has only `--internal` networks, and so no outside access and no published ports.",
         fix="Adds a network.",
     )
     SUBNET_OVERLAP = CauseSpec(

@@ -68,13 +68,17 @@ def _lost_interface(pair: Pair, source: TraceEndpoint, network: Network) -> Netw
     return pair.fault(FaultCause.INTERFACE_DOWN, message, hint, fix=pair.restart(source), node=pair.node(source))
 
 
+def can_publish(network: Network) -> bool:
+    return not network.internal and network.driver not in LAN_DRIVERS
+
+
 def unpublishable(pair: Pair, backend: TraceEndpoint) -> NetworkFault | None:
     """Reports a problem if the container ``backend`` is only on internal, macvlan or ipvlan networks.
 
     Docker does not publish ports for such a container.
     """
     networks = _networks(pair, backend)
-    if not networks or not all(one.internal or one.driver in LAN_DRIVERS for one in networks):
+    if not networks or any(map(can_publish, networks)):
         return None
     kinds = listing([f"{one.name} ({'internal' if one.internal else one.driver})" for one in networks])
     message = f"Docker does not publish port {pair.port} of {backend.name}, which is only on {kinds}."

@@ -156,7 +156,8 @@ def _summary(draft: TraceReport, evidence: Evidence) -> str:
         if sources < total and not evidence.source.is_replica:
             replicas = f", from {sources} of its {total} replicas"
         at = f" at {address}" if address not in ("", evidence.target.name) else ""
-        return f"{draft.source} reaches {draft.target}{at}{replicas}{caveats(draft)}."
+        how = "" if evidence.ports else " by ping"
+        return f"{draft.source} reaches {draft.target}{at}{how}{replicas}{caveats(draft)}."
     if symptom := next((hop.symptom for hop in first.hops if hop.symptom), ""):
         return f"Cannot determine whether {draft.source} can use {draft.target}: {symptom}."
     untested = [hop.name for hop in first.hops if hop.result is HopResult.UNKNOWN]
@@ -183,7 +184,7 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
     """Returns a note on how far a network problem extends, such as ``web.1 and web.2 are all affected``."""
     fault = draft.fault
     if fault is None:
-        return ONLY_NEW if draft.verdict is TraceVerdict.REACHED and evidence.ports else ""
+        return _untested(evidence) if draft.verdict is TraceVerdict.REACHED else ""
     affected = sorted({one.source for one in draft.paths if one.verdict is TraceVerdict.BLOCKED})
     working = sorted(
         {one.source for one in draft.paths if one.verdict is TraceVerdict.REACHED} - {draft.first.source, *affected}
@@ -202,6 +203,16 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
     elif elsewhere:
         parts.append(f"{listing(sorted(elsewhere))} cannot reach it either")
     return "; ".join(parts)
+
+
+def _untested(evidence: Evidence) -> str:
+    """Returns what a trace that succeeded does not prove."""
+    if evidence.ports:
+        return ONLY_NEW
+    if evidence.target.host or evidence.target.is_node:
+        return "no connection was tested; add a port to test one"
+    what = "nothing listens on UDP" if evidence.protocol == "udp" else "nothing listens"
+    return f"{what} in {evidence.target.name}, so no connection was tested"
 
 
 def _between(evidence: Evidence, first: TracedPath, cause: FaultCause) -> list[str]:

@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.follow.explain import PacketFate
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint
-from backends.model import Network, Service
+from backends.model import Container, Network, Service
 from backends.model.access.names import is_address
 from backends.nodes.probe import responses
 from backends.nodes.swarm_ports import GOSSIP_PORT, GOSSIP_TCP, PortCheck
@@ -35,6 +36,15 @@ class SizeTest:
     receiver: TraceEndpoint | None
     """The container or node that has ``address``; ``None`` for a host outside the swarm."""
     size: int
+
+
+@dataclass(frozen=True, slots=True)
+class UnusedBinding:
+    """A ``-p`` option of a standalone container, for which Docker has not published a port."""
+
+    container: Container
+    target: str
+    """The port in the container."""
 
 
 @dataclass(slots=True)
@@ -87,6 +97,8 @@ class Evidence:
     """The same for a source's UDP sockets or a node's routing mesh, by that endpoint's name and the namespace."""
     failed_health_check: str | None = None
     """Output of the health check, if the target has no running task and its last one was unhealthy."""
+    unused_bindings: list[UnusedBinding] = field(default_factory=list)
+    """Those for the tested port of a node. Read only after a failure."""
     port_checks: dict[PortCheck, str] = field(default_factory=dict)
     """Results for Swarm's own ports, from ``run_checks``. Only TCP 7946 is tested, unless a name does not resolve."""
     elsewhere: dict[str, bool] = field(default_factory=dict)
@@ -185,6 +197,10 @@ def virtual(service: Service | None, networks: Collection[str]) -> list[str]:
     if service is None or service.endpoint_mode != "vip":
         return []
     return [one.address.partition("/")[0] for one in service.virtual_ips if one.network_id in networks]
+
+
+def is_localhost(host: str) -> bool:
+    return host in ("localhost", "::1") or within(host, "127.0.0.0/8")
 
 
 def names_of(end: TraceEnd) -> list[str]:

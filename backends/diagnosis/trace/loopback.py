@@ -14,6 +14,7 @@ from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of
+from backends.diagnosis.trace.evidence import is_localhost
 from backends.diagnosis.trace.listeners import bound_ports, refusal
 from backends.diagnosis.trace.pair import HopOutcome, failed, passed, unknown
 from backends.diagnosis.trace.report import PORT
@@ -75,7 +76,7 @@ async def behind_proxy(
     unreachable.
     """
     snapshot, host = cluster.snapshot, target.host or target.address
-    if not source.is_node or not (host in ("localhost", "::1") or within(host, "127.0.0.0/8")):
+    if not source.is_node or not is_localhost(host):
         return None
     nodes = {one.node_id for one in source.endpoints}
     for item in relations(snapshot).ports:

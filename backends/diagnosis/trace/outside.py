@@ -9,7 +9,7 @@ from itertools import chain
 from backends.diagnosis.faults.causes import CauseGroup, FaultCause
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
-from backends.diagnosis.trace import attachments, client, flows, target
+from backends.diagnosis.trace import attachments, bindings, client, flows, target
 from backends.diagnosis.trace.evidence import Evidence, mesh_of
 from backends.diagnosis.trace.names import NAME, unreadable_settings
 from backends.diagnosis.trace.network import NETWORK, macvlan_host
@@ -31,7 +31,7 @@ _FIREWALL_CAUSES = (FaultCause.FIREWALL, FaultCause.DOCKER_RULES_LOST)
 def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
     """Returns the checks (DNS, route, firewall, ...) for a connection to a node or an external host."""
     if evidence.target.host:
-        return (_name, _route, _firewall, target.check_port, check_size, client.check)
+        return (_name, _route, _firewall, _host_port, check_size, client.check)
     if evidence.target.is_node:
         return (_node, _route, _published, _firewall, _balancer, _port, check_size, _listener)
     return ()
@@ -120,6 +120,15 @@ def _route(pair: Pair) -> HopOutcome:
     return passed(NETWORK, route_text)
 
 
+def _host_port(pair: Pair) -> HopOutcome:
+    """Checks the connection to a host. For a node, that may be ``localhost``, where containers publish their ports."""
+    hop, fault = target.check_port(pair)
+    is_closed = fault is not None and fault.cause is FaultCause.NOT_LISTENING
+    if is_closed and (unused := bindings.fault(pair, pair.a.node_id)):
+        return failed(PORT, unused)
+    return hop, fault
+
+
 def _node(pair: Pair) -> HopOutcome:
     name = _target_node(pair)
     if down := unreachable_node_fault(pair) or pair.known_fault(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG):
@@ -192,6 +201,12 @@ def _published(pair: Pair) -> HopOutcome:
         return pair.fail(PUBLISHED, FaultCause.NOT_LISTENING, message, node=node)
     if pair.target.service is not None and not pair.target.backends:  # in host mode, only a task opens the port
         return failed(PUBLISHED, target.not_running(pair, pair.target.service))
+    similar = next((one for one in relations(pair.snapshot).ports if pair.port in (one.target, one.port)), None)
+    unused = bindings.fault(pair, pair.b.node_id)
+    # A stopped container may be the predecessor of whatever has this port on another node.
+    is_replaced = similar is not None and similar.port == pair.port
+    if unused is not None and not (is_replaced and unused.cause is FaultCause.NO_RUNNING_TASK):
+        return failed(PUBLISHED, unused)
     message = f"{pair.evidence.protocol.upper()} port {pair.port} is not published on {node}"
     if (Kind.CONTAINER, pair.b.node_id) not in pair.snapshot.listed_on:
         message += " by a service (standalone containers were not checked)"
@@ -203,7 +218,7 @@ def _published(pair: Pair) -> HopOutcome:
         "SERVICE",
         placeholders=("PORT", "SERVICE"),
     )
-    if similar := next((one for one in relations(pair.snapshot).ports if pair.port in (one.target, one.port)), None):
+    if similar is not None:
         message += f"; {similar.name} publishes container port {similar.target} as port {similar.port}"
         message += f" on {listing([pair.view.name(id) for id in similar.node_ids])}" if similar.node_ids else ""
         message += f", for {similar.protocol.upper()} only" if similar.protocol != protocol else ""

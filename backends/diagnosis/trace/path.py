@@ -36,7 +36,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     if not pair.networks:
         return unknown(VIRTUAL, "not tested: no shared network")
     if not pair.virtual:
-        return passed(VIRTUAL, "not needed: its tasks are reached directly")
+        return passed(VIRTUAL, f"not needed: {_without_virtual_ip(pair)}")
     address = pair.virtual[0]
     call = pair.evidence.connected.get((pair.a.name, address, pair.port))
     causes = CauseGroup.VIRTUAL_IP.causes
@@ -45,7 +45,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         return failed(VIRTUAL, known)
     fate = pair.evidence.fates.get((pair.a.name, address, pair.port))
     if call is None:
-        return unknown(VIRTUAL, "could not be tested")
+        return unknown(VIRTUAL, "could not be tested" if pair.port else "not tested: no port to connect to")
     targets = "the service's tasks" if pair.target.is_replica else plural(len(pair.target.endpoints), "running task")
     is_silent_udp = (pair.evidence.protocol, call.result) == ("udp", "timed out")
     if call.result == "open" or (is_silent_udp and fate is not None and fate.delivered and not fate.ended.is_balancer):
@@ -81,6 +81,15 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         warning = f"{service.name} loses its virtual IP: its name then resolves to the addresses of its tasks."
         fault = replace(fault, fix=fix.warned(warning))
     return failed(VIRTUAL, fault)
+
+
+def _without_virtual_ip(pair: Pair) -> str:
+    service = pair.target.service
+    if service is None:
+        return "only a service has one"
+    if service.endpoint_mode == "dnsrr":
+        return "with dnsrr, the name resolves to the tasks"
+    return "the connection goes straight to a task"
 
 
 def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate | None) -> NetworkFault | None:

@@ -155,16 +155,11 @@ def check_port(pair: Pair) -> HopOutcome:
 
     To explain a failure, it uses packet captures that show how far a test packet got.
     """
+    if not pair.port:
+        return _check_ping(pair)
     call, fate = pair.connection, pair.fate
     where, protocol = with_port(pair.address, pair.port), pair.evidence.protocol.upper()
     fault, seen = pair.lost(fate), fate.seen if fate is not None else ()
-    if not pair.port:
-        ping = pair.evidence.ping(pair.a, pair.address)
-        if ping is not None and ping.result == "ok" and (pair.target.host or pair.target.is_node):
-            return passed(PORT, f"{pair.address} responds to ping; no port given", ms=ping.ms)
-        if fault is not None and fate is not None and fate.certain:
-            return failed(PORT, fault, f"{pair.address} does not respond to ping", *seen)
-        return unknown(PORT, "no port given, and none found")
     if call is None:
         return unknown(PORT, "the test could not be run from the source")
     if call.stalled and not _frozen(pair):
@@ -208,6 +203,22 @@ def check_port(pair: Pair) -> HopOutcome:
         return failed(PORT, fault, f"{where}: {call.result}")
     why = "cause unknown: the failure is intermittent, or the test packet could not be captured"
     return pair.fail(PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", why)
+
+
+def _check_ping(pair: Pair) -> HopOutcome:
+    """Decides a trace that has no port to test."""
+    ping, fate = pair.evidence.ping(pair.a, pair.address), pair.fate
+    if ping is not None and ping.result == "ok":
+        if pair.target.host or pair.target.is_node or pair.inside is not None:
+            return passed(PORT, f"{pair.address} responds to ping; no port given", ms=ping.ms)
+        return unknown(PORT, f"{pair.address} responds to ping, but its listening ports could not be read")
+    if fate is not None and fate.certain and (fault := pair.lost(fate)):
+        fault = _isolating_network(pair, fault) or fault
+        return failed(PORT, fault, f"{pair.address} does not respond to ping", *fate.seen)
+    if ping is None:
+        return unknown(PORT, "no port given, and none found")
+    symptom = f"{pair.address} does not respond to ping, and there is no port to test"
+    return TraceHop(PORT, HopResult.UNKNOWN, symptom, symptom=symptom), None
 
 
 def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
@@ -262,6 +273,8 @@ def check_listener(pair: Pair) -> HopOutcome:
     name, node = pair.b.name, pair.node(pair.b)
     if _frozen(pair):
         return failed(LISTENER, _frozen_fault(pair))
+    if not pair.port:
+        return passed(LISTENER, "not needed: no port given, and none found")
     protocol, other_protocol = pair.evidence.protocol, "udp" if pair.evidence.protocol == "tcp" else "tcp"
     listeners, ports = _listeners(target, pair), bound_ports(target, protocol)
     if (cause := refusal(ports, pair.port)) is None:
@@ -282,8 +295,7 @@ def check_listener(pair: Pair) -> HopOutcome:
         fix = _republish(pair, likely_port(ports)) if ports else NO_FIX
         return pair.fail(LISTENER, FaultCause.WRONG_PORT, message, fix=fix, node=node)
     age_note = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
-    what = f"on port {pair.port} " if pair.port else ""
-    message = f"Nothing listens {what}in {name}{age_note}."
+    message = f"Nothing listens on port {pair.port} in {name}{age_note}."
     return pair.fail(LISTENER, cause, message, _see_log(pair), node=node)
 
 

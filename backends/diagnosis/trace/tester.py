@@ -20,7 +20,7 @@ from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.view import NetworkState, read
 from backends.diagnosis.follow.collect import follow
 from backends.diagnosis.follow.explain import after_handshake, explain, large_segments
-from backends.diagnosis.trace import suspects
+from backends.diagnosis.trace import bindings, suspects
 from backends.diagnosis.trace.attachments import sharers
 from backends.diagnosis.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint, last_failed
 from backends.diagnosis.trace.evidence import (
@@ -29,6 +29,7 @@ from backends.diagnosis.trace.evidence import (
     SMALL,
     Evidence,
     SizeTest,
+    is_localhost,
     mesh_of,
     names_of,
     virtual,
@@ -155,7 +156,7 @@ class Tester:
         """Returns the destination ports for a connectivity test.
 
         The first choice is the port that the user named. The second is the ports that the destination listens on. The
-        third is the container ports that the destination service publishes.
+        third is the container ports that the destination publishes.
 
         If no TCP port is found, the test switches to UDP.
         """
@@ -167,15 +168,22 @@ class Tester:
             if endpoint.id in self._evidence.view.containers
         ]
         listeners = [one for container in inside for one in container.sockets if one.state == "listening"]
-        published = self._evidence.target.service.ports if self._evidence.target.service is not None else ()
         for protocol in (self._evidence.protocol, "udp"):
             bound = [one for one in listeners if one.protocol == protocol]
             ports = sorted({one.port for one in bound if not is_loopback(one.local)} or {one.port for one in bound})
-            ports = ports or [one.target for one in published if one.protocol == protocol]
+            ports = ports or self._published_ports(protocol)
             if ports:
                 self._evidence.protocol = protocol
                 return tuple(ports[:_MAX_PORTS])
         return ()
+
+    def _published_ports(self, protocol: str) -> list[int]:
+        """Returns the ports inside the destination to which published ports lead."""
+        if (service := self._evidence.target.service) is not None:
+            return [one.target for one in service.ports if one.protocol == protocol]
+        containers = filter(None, (self._cluster.snapshot.containers.get(one.id) for one in self._to))
+        ports = (one for container in containers for one in container.ports if one.host_port)
+        return sorted({one.container_port for one in ports if one.protocol == protocol})
 
     async def _try_gossip(self, sources: Collection[str], targets: set[str]) -> None:
         """Tests whether the nodes in ``sources`` can connect to the gossip port (7946) of the nodes in ``targets``.
@@ -385,6 +393,8 @@ class Tester:
             work += map(self._read_tracked, self._to)
         elif evidence.protocol == "udp":
             work += map(self._read_own_flows, self._from)
+        if self._port and not any(one.result == "open" for one in evidence.connected.values()):
+            work.append(self._read_bindings())
         if evidence.target.is_node and evidence.target.service is not None and ":" in evidence.target.address:
             work += map(self._read_node_again, self._to)
         if evidence.target.service is not None and not (
@@ -406,6 +416,17 @@ class Tester:
                 self._try_gossip(set(self._evidence.view.nodes), set(filter(self._evidence.view.seen_at, source_nodes)))
             )
         await asyncio.gather(*work)
+
+    async def _read_bindings(self) -> None:
+        """Looks for a container that should publish the tested port, if that is a node's and nothing publishes it."""
+        evidence = self._evidence
+        if evidence.target.is_node and not evidence.target.backends:
+            nodes = {one.node_id for one in self._to}
+        elif evidence.source.is_node and is_localhost(evidence.target.host):
+            nodes = {one.node_id for one in self._from}
+        else:
+            return
+        evidence.unused_bindings = await bindings.find_unused(self._cluster, nodes, self._port, evidence.protocol)
 
     async def _try_ports(self) -> None:
         """Tests the ports that Swarm itself needs between the nodes, such as 7946."""

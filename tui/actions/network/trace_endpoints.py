@@ -76,7 +76,7 @@ def shown(text: str) -> str:
 def require_published(snapshot: Snapshot, port: int, protocol: str) -> None:
     """Raises ``LookupError`` unless a service or container publishes the port."""
     if not any((published.port, published.protocol) == (port, protocol) for published in relations(snapshot).ports):
-        raise LookupError(f"Port {port} is not published.")
+        raise LookupError(f"Port {port} is not published. To find out why, trace NODE:{port}.")
 
 
 async def run_trace(

@@ -362,3 +362,51 @@ def test_a_host_mode_port_without_a_task_is_not_called_unpublished() -> None:
     view = replace(evidence.view, snapshot=replace(evidence.view.snapshot, services={"s": service}))
     trace = report(replace(evidence, view=view, target=published(view.snapshot, "two", 80, "tcp")))
     assert cause(trace) is FaultCause.NO_RUNNING_TASK
+
+
+def without_port(source: str = "web", target: str = "db") -> Evidence:
+    evidence = evidence_for(source, target)
+    evidence.ports, evidence.connected = (), {}
+    evidence.view.containers[target] = responses.ContainerNetState(servers=("127.0.0.11",))
+    return evidence
+
+
+def test_a_container_that_listens_on_no_port_is_reached_by_ping() -> None:
+    trace = report(without_port())
+    assert (trace.verdict, trace.message) == (TraceVerdict.REACHED, "web reaches db by ping.")
+    assert trace.impact == "nothing listens in db, so no connection was tested"
+
+
+def test_without_a_port_a_lost_ping_is_not_blamed_on_the_listener() -> None:
+    evidence = without_port()
+    evidence.pinged = {key: changed(ping, result="timed out") for key, ping in evidence.pinged.items()}
+    trace = report(evidence)
+    assert (trace.verdict, cause(trace)) == (TraceVerdict.UNKNOWN, None)
+    assert "10.0.1.6 does not respond to ping" in trace.message
+
+
+def test_a_ping_does_not_decide_if_the_listening_ports_are_unknown() -> None:
+    evidence = without_port()
+    del evidence.view.containers["db"]
+    assert report(evidence).verdict is TraceVerdict.UNKNOWN
+
+
+def test_a_frozen_container_is_not_reached_although_its_kernel_answers_pings() -> None:
+    evidence = without_port()
+    evidence.view.containers["db"] = changed(evidence.view.containers["db"], stopped=True)
+    assert cause(report(evidence)) is FaultCause.PROCESS_FROZEN
+
+
+@pytest.mark.parametrize(
+    ("service", "reason"),
+    [
+        (None, "only a service has one"),
+        (Service(id="s", name="db", endpoint_mode="dnsrr"), "with dnsrr, the name resolves to the tasks"),
+        (Service(id="s", name="db", endpoint_mode="vip"), "the connection goes straight to a task"),
+    ],
+)
+def test_the_trace_says_why_no_virtual_ip_is_used(service: Service | None, reason: str) -> None:
+    evidence = evidence_for("web", "db")
+    evidence.target = replace(evidence.target, service=service)
+    hops = {hop.name: hop.evidence for hop in report(evidence).first.hops}
+    assert hops["virtual IP"] == f"not needed: {reason}"
