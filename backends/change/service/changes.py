@@ -18,6 +18,7 @@ from typing import Any
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
 from backends.change.differences import FieldChange, field_changes
 from backends.change.plan_summary import ChangedValue, Effect
+from backends.change.service.mounts import show_mount_option
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.service.task_parts import resource_kind
@@ -417,7 +418,9 @@ def _format_mount(mount: Spec) -> str:
     kind, source, target = (rest.pop(key, "") for key in ("Type", "Source", "Target"))
     text = f"{source}:" * bool(source) + str(target) + ":ro" * bool(rest.pop("ReadOnly", False))
     options = [
-        f"{path[-1]} {_format_value((), value)}" for path, value in fields(rest).items() if path[-1] != STACK_LABEL
+        show_mount_option(path, value) or f"{path[-1]} {_format_value((), value)}"
+        for path, value in fields(rest).items()
+        if path[-1] != STACK_LABEL
     ]
     return ", ".join((text if source and kind in ("", "volume", "bind") else f"{kind or 'volume'} {text}", *options))
 

@@ -172,6 +172,17 @@ def show_mount(mount: Any) -> str:
     return write_record(fields)
 
 
+def show_mount_option(path: Path, value: Any) -> str:
+    """Formats the field at ``path`` in a mount as an option of ``--mount``; empty if the flag has none for it."""
+    for mode, option in _BIND_RECURSIVE.items():
+        if path == ("BindOptions", option) and value:
+            return f"bind-recursive={mode}"
+    for key, (own_path, _, show) in _VALUES.items():
+        if path == own_path:
+            return key if value is True else f"{key}={show(value)}"
+    return next((f"{key}={path[-1]}={value}" for key, own_path in _MAPS.items() if path[:-1] == own_path), "")
+
+
 MOUNT = ValueType("mount", parse_mount, show_mount, Example("such as type=volume,source=data,target=/data"))
 
 

@@ -333,7 +333,24 @@ def test_container_beside_a_service(node, image, expected):
 
 @pytest.mark.parametrize(
     ("mount", "text"),
-    [(READER, "data:/d:ro"), (NFS, "data:/d, type nfs"), ({"Type": "tmpfs", "Target": "/d"}, "tmpfs /d")],
+    [
+        (READER, "data:/d:ro"),
+        (NFS, "data:/d, volume-opt=type=nfs"),
+        (
+            DATA | {"VolumeOptions": {"NoCopy": True, "DriverConfig": {"Name": "local"}}},
+            "data:/d, volume-nocopy, volume-driver=local",
+        ),
+        (
+            {"Type": "bind", "Source": "/s", "Target": "/d", "BindOptions": {"NonRecursive": True}},
+            "/s:/d, bind-recursive=disabled",
+        ),
+        ({"Type": "tmpfs", "Target": "/d"}, "tmpfs /d"),
+        (
+            {"Type": "tmpfs", "Target": "/d", "TmpfsOptions": {"SizeBytes": 1 << 20, "Mode": 0o700}},
+            "tmpfs /d, tmpfs-size=1m, tmpfs-mode=700",
+        ),
+        ({"Type": "tmpfs", "Target": "/d", "TmpfsOptions": {"Options": [["exec"]]}}, "tmpfs /d, Options exec"),
+    ],
 )
 def test_mounts_are_shown_in_short_syntax(mount, text):
     assert [value.after for value in changed_values(changes(spec(None), spec(mount)), {})] == [text]
