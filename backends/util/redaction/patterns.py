@@ -103,6 +103,8 @@ _SERVICE_OPTION = lazy_pattern(
     rf"|(?:--\w[\w-]*+|-\w)(?>(?:\s|\\\n)+){_SHELL_WORD}|--?\w{_SHELL_WORD})",
     re.DOTALL,
 )
+#: What precedes the option ``--ca-key`` of ``docker swarm ca``, which takes the path of a file.
+_BEFORE_CA_KEY = lazy_pattern(r"\bswarm ++ca ++[^;&|\n]*+\Z")
 #: Words that follow an option in a sentence: ``--token is required``.
 _PROSE = frozenset({"is", "and", "or", "needs", "requires", "must", "cannot"})
 #: The path of a secret file is not itself secret.
@@ -416,6 +418,8 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
     while name := _NAME.search(text, position):
         position = name.end()
         if name[0] == "--secret" and name.start() in of_service:  # names a secret of the swarm
+            continue
+        if name[0] == "--ca-key" and _BEFORE_CA_KEY.search(text, max(name.start() - _LOOK_BACK, 0), name.start()):
             continue
         start, end = _value_of(name, options, first_word is not None and position < first_word.end())
         if start < end:
