@@ -66,11 +66,17 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
         names = ", ".join(never_connected[:MAX_ROWS]) + (
             f" and {len(never_connected) - MAX_ROWS} more" if len(never_connected) > MAX_ROWS else ""
         )
-        any_up = any(node.state != "down" for node in nodes if node.id not in snapshot.links)
-        state = "not connected" + (" yet" if ctx.ssh_enabled else ", SSH is off" if any_up else "")
-        state = "not recorded" if ctx.replay else state
+        state = _why_never_connected([node for node in nodes if node.id not in snapshot.links], ctx)
         out.append(cut_line((("? ", "muted"), (f"{state}: {names}", "muted")), cells))
     return out
+
+
+def _why_never_connected(nodes: Sequence[Node], ctx: RenderContext) -> str:
+    if ctx.replay:
+        return "not recorded"
+    if all(node.state == "down" for node in nodes):
+        return "down, so not connected"
+    return "not connected yet" if ctx.ssh_enabled else "not connected, SSH is off"
 
 
 def unconnected_summary(ctx: RenderContext, location: Location, what: str, cells: int) -> Sequence[Line]:

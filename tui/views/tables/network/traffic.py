@@ -88,7 +88,8 @@ def _empty(ctx: RenderContext) -> tuple[str, str] | None:
     if ctx.replay:
         return "No connections were recorded at this time.", "A recording samples them once a minute."
     unread = traffic is not None and traffic.missing and not traffic.since
-    if traffic is not None and unread and any(reason == NO_RESPONSE_YET for _, reason in traffic.missing):
+    silent = [id for id, reason in traffic.missing if reason == NO_RESPONSE_YET] if traffic is not None else []
+    if unread and not all(blocked_reason(id, ctx) for id in silent):
         return "Querying the nodes.", "Connections appear a few seconds after the page opens."
     return ("Cannot read connections on any node.", "See below for the reasons.") if unread else None
 
