@@ -86,7 +86,7 @@ def command_spelling(text: str) -> str:
 
 
 def _exec_form(text: str) -> list[str]:
-    """Returns the strings of a JSON array; none for other text, such as the shell's ``[ -f /ready ]``."""
+    """Returns the strings of a JSON array; none for other text."""
     if not re.match(r'\s*\[\s*"', text):
         return []
     try:
@@ -256,14 +256,16 @@ def _health_command(text: str) -> str:
             raise BadValue("to turn the health check off, clear this field and switch on Disabled")
         case ["CMD-SHELL", *words]:
             return " ".join(words)
-        case ["CMD", *words] | [*words]:
+        case ["CMD", *words]:
+            return quoting.join(words)
+        case [*words] if len(words) > 1 or not text.startswith("[ "):  # [ "$READY" ] is a test in a shell
             return quoting.join(words)
     return text
 
 
 def _replicas(text: str) -> str:
     if text.lower() in ("global", "replicated", "global-job", "replicated-job"):
-        raise BadValue(f"{text} is a mode, not a number: clear this field, and type it in Mode")
+        raise BadValue(f'"{text}" is a mode, not a number: clear this field, and type it in Mode')
     return text
 
 

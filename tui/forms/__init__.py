@@ -12,7 +12,8 @@ This package does not use Textual; ``tui.screens.form.page`` displays the forms.
 3. In ``tui/actions/forms.py``, add an action that opens the form. ``opens_form`` builds the usual new, edit and
    duplicate actions; any other ``ActionSpec`` takes ``run=OpensForm(form_id)``.
 
-4. Run ``make docs`` and ``pytest tests/hygiene/test_forms.py``.
+4. Run ``make docs`` and ``pytest tests/hygiene/test_forms.py tests/unit/tui/forms/test_typing.py``. The latter types
+   into every field, and may need a sample value for a new one.
 
 To customize a field, give its flag a ``FieldSpec`` in ``FormSpec.fields``. To add a field that has no docker flag,
 declare a ``Flag`` for it in ``ExtraFields``, as ``swarm/node.py`` does.

@@ -13,7 +13,7 @@ from enum import Enum
 from functools import lru_cache
 
 from backends.change.cli.flags import Flag, Section, Source
-from backends.change.cli.value_types import DOMAIN, ENV, HOST, IP, LABEL, NODE_LABEL
+from backends.change.cli.value_types import DOMAIN, ENV, HOST, IP, LABEL, NODE_LABEL, STRINGS
 from backends.change.spellings import command_spelling, docker_spelling
 from tui.forms.spec import FieldSpec, FormSpec
 from tui.text.line_edit import LineEdit
@@ -189,6 +189,12 @@ class Field:
     @property
     def has_options(self) -> bool:
         return self.input_type in (InputType.SWITCH, InputType.CHOICE)
+
+    @property
+    def collects(self) -> bool:
+        """Whether this is a list that usually has several values, unlike that of subnets or Compose files."""
+        is_single = self.source is Source.FILE or (self.flag is not None and self.flag.type is STRINGS)
+        return self.input_type is InputType.LIST and not is_single
 
     def spelled(self, text: str, environ: Mapping[str, str]) -> str:
         """Returns a typed value as the docker CLI spells it. Raises ``BadValue`` if the CLI cannot express it."""

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 
+from tui.forms.fields import InputType
 from tui.forms.model import Form
-from tui.text.line_edit import is_printable
+from tui.text.line_edit import LineEdit, is_printable
 
 
 def modes(form: Form) -> tuple[str, ...]:
@@ -101,7 +102,6 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
     field = form.field
     if field is None:
         return False
-    is_text = character is not None and is_printable(character)
     if form.picking and (place := dict(zip("123456789", form.numbered, strict=False)).get(character or "")):
         form.focus(*place)
         form.type(form.edit)
@@ -113,7 +113,9 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
     if key in ("backspace", "delete", "ctrl+u") and is_unseen and not form.read_only_reason:
         form.set(field.name, ())
         return True
-    if is_text and (form.picking or character != ","):
+    if character == "," and field.input_type is InputType.LIST and not (form.picking or form.one_section):
+        form.type(LineEdit(form.edit.text, form.edit.cursor))  # continues the list, even if it is selected
+    elif character is not None and is_printable(character):
         form.start_value()
     changed = form.edit.key(key, character)
     if changed is None:

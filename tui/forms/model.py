@@ -533,7 +533,7 @@ class Form:
             self.picking = self.by_rows(field) and bool(text or not any(rows))
         elif field.input_type is InputType.LINES:
             self.edit = LineEdit(text)
-        elif field.input_type is InputType.LIST:
+        elif field.collects:
             self.edit, self._starts_value = LineEdit.of(text), is_prefilled
         elif is_prefilled or field.is_masked:
             self.edit = LineEdit.selecting(text)

@@ -69,7 +69,7 @@ FIELDS = {
     "mount": FieldSpec(
         "Mounts",
         words="-v, volumes, bind, bind mount, tmpfs, storage, data, directory, folder, persist, nfs",
-        syntax="data:/data, /srv:/srv:ro or type=tmpfs,target=/tmp",
+        syntax="VOLUME:/PATH, /DIR:/PATH:ro or type=…",
     ),
     "constraint": FieldSpec(
         "Constraints",

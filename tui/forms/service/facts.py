@@ -184,6 +184,9 @@ def publish_hint(view: FormView) -> Line | None:
         return quiet(text)
     has_problem = any(f.severity >= DiagnosticLevel.WARNING for f in view.errors("publish"))
     free = [str(port["PublishedPort"]) for port in ports if port.get("PublishedPort")]
+    where = placement_of(view)
+    if "host" in modes and where is not None and not where.fitting:
+        return quiet(text)  # the port may be what no node has free
     if not has_problem and free and len(ports) == 1:
         return good(f"port {free[0]} free, {text}")
     return quiet(text)
