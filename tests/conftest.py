@@ -103,7 +103,7 @@ def _private_folders(
         monkeypatch.setenv(variable, str(folder))
     for variable in [name for name in os.environ if name.startswith(("DOCKER_", "DNET_TUI_"))]:
         monkeypatch.delenv(variable)
-    for variable in ("NO_COLOR", "SSH_CONNECTION", "SSH_TTY"):
+    for variable in ("NO_COLOR", "SSH_CONNECTION", "SSH_TTY", "STY", "ZELLIJ"):
         monkeypatch.delenv(variable, raising=False)
     if request.node.get_closest_marker("lab") is None:
         monkeypatch.setenv("DNET_TUI_SSH", "no")

@@ -32,6 +32,8 @@ wanted() {
     if [ "$scope" = all ]; then
         # For bridge filters, the relay on ARM, the journal and the packages.
         printf '%s\n' ebtables ipset qemu-user systemd debootstrap
+        # For real terminals and keyboard layouts.
+        printf '%s\n' kitty xterm screen xvfb xdotool x11-xkb-utils x11-xserver-utils libgl1-mesa-dri fonts-dejavu-core
     fi
     # Debian 13 split the client off; Debian 12 and Ubuntu ship it in docker.io.
     if apt-cache show docker-cli >/dev/null 2>&1; then

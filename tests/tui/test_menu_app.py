@@ -67,7 +67,7 @@ async def test_the_first_screen_of_help_has_the_common_keys() -> None:
             "s scale",
             " edit",
             "/ filter",
-            "^p action menu",
+            "^p F12 action menu",
             "# scope",
             " tab",
             ": command",

@@ -50,7 +50,7 @@ def _name(event: object) -> str:
         ("\x1b\x1b[Ia\x1b[O", "\x1b<AppFocus>a<AppBlur>"),
         ("\x1b[48;24;80;480;800ta\x1b[?2026;2$y", "<Resize>a<TerminalSupportsSynchronizedOutput>"),
         ("a\x1b[200~\x1d\x1b[A\x00\n\x1b[201~b", "a<paste \x1d\x1b[A\x00\n>b"),
-        ("\x1b[98;3ua\x1b[1;129A\x1b[P\x1b[57441;2u", "<alt+b>a<up><f1><left_shift>"),
+        ("\x1b[98;3ua\x1b[1;129A\x1b[P\x1b[57441;2u", "<alt+b>a<up><f1>"),
         ("a\x1db\x1b[A", f"a{PREFIX_KEY}<b><up>"),
         ("\x1b\x1db", f"\x1b{PREFIX_KEY}<b>"),
         ("a\x1b[93;5ub", f"a{PREFIX_KEY}<b>"),

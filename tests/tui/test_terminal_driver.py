@@ -476,3 +476,67 @@ def test_the_old_page_stays_until_the_new_one_is_mounted() -> None:
         program.send(b"5")
         assert program.when(lambda data: screens.append(screen(data)) or "SUBNET" in screens[-1])
         assert all("prometheus" in text for text in screens[:-1])
+
+
+def test_ctrl_z_suspends_the_whole_job_and_fg_resumes_it() -> None:
+    with TerminalProgram(["bash", "--norc", "-i"], columns=120, rows=36, controlling=True) as shell:
+        # GIVEN the program under a wrapper script
+        shell.send(f"sh -c '{' '.join(_RUN)}; true'\r".encode())
+        assert shell.when(shown)
+        offset = shell.written
+        shell.send(b"\x1a")
+        # THEN the shell has the terminal again, with its own keyboard mode
+        assert shell.when(lambda data: b"Stopped" in visible(data), offset=offset)
+        assert shell.since(0).count(b"\x1b[>5u") == shell.since(0).count(b"\x1b[<u") == 1
+        offset = shell.written
+        shell.send(b"fg\r")
+        assert shell.when(shown, offset=offset)
+        shell.send(b"\x11")
+        assert shell.when(lambda data: _LEFT in data, offset=offset)
+
+
+def test_ctrl_z_is_refused_where_nothing_could_resume(terminal: TerminalProgram) -> None:
+    terminal.send(b"\x1a")
+    assert terminal.when(lambda data: "cannot suspend" in screen(data))
+    assert _LEFT not in terminal.since(0)
+
+
+_QUERY, _WHITE = b"\x1b]11;?\a", b"\x1b]11;rgb:ffff/ffff/ffff\a"
+_LIGHT, _DARK = b"48;5;231", b"48;5;233"
+
+
+def test_a_light_terminal_is_never_painted_dark() -> None:
+    with TerminalProgram(_RUN, columns=120, rows=36) as terminal:
+        assert terminal.when(lambda data: _QUERY in data)
+        terminal.send(_WHITE)
+        assert terminal.when(shown)
+        assert _LIGHT in terminal.since(0)
+        assert _DARK not in terminal.since(0)
+
+
+def test_a_late_reply_changes_the_theme_unless_the_user_chose_one(terminal: TerminalProgram) -> None:
+    assert _LIGHT not in terminal.since(0)
+    terminal.send(_WHITE)
+    assert terminal.when(lambda data: _LIGHT in data)
+    assert "━ [Services]" in screen(terminal.since(0))
+    terminal.send(b":theme light")
+    assert terminal.when(lambda data: "theme light" in screen(data))
+    terminal.send(b"\r")
+    offset = terminal.written
+    assert terminal.when(lambda data: "^p actions" in screen(data))
+    terminal.send(b"\x1b]11;rgb:0/0/0\a2")
+    assert terminal.when(lambda data: "━ [Nodes]" in screen(data))
+    assert _DARK not in terminal.since(offset)
+
+
+def test_a_failed_start_keeps_the_reply_from_the_shell() -> None:
+    # GIVEN a start that ends with the reply unread
+    code = (
+        "import select, tty; from tui.app.start.skeleton import Skeleton; from tui.config.options import StartOptions\n"
+        "tty.setcbreak(0); skeleton = Skeleton(StartOptions()); skeleton.show(); select.select([0], [], [])\n"
+        "skeleton.restore(); print('unread', select.select([0], [], [], 0)[0])"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as terminal:
+        assert terminal.when(lambda data: _QUERY in data)
+        terminal.send(_WHITE)
+        assert terminal.when(lambda data: b"unread []" in data)

@@ -89,7 +89,8 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         id="palette",
         title="action menu",
         help="Lists the actions for the selection, like a right click; typing finds any action, view or object.",
-        keys=("ctrl+p",),
+        keys=("ctrl+p", "f12"),
+        low_priority_keys=("f12",),
         run=CallHandler("palette"),
     ),
     ActionSpec(
@@ -137,6 +138,15 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         verb="quit",
         aliases=("q", "q!", "exit"),
         run=CallHandler("quit"),
+    ),
+    ActionSpec(
+        id="suspend",
+        title="suspend",
+        help="Returns to your shell until you type fg. Refused while a change is in progress.",
+        keys=("ctrl+z",),
+        verb="suspend",
+        low_priority=True,
+        run=CallHandler("suspend"),
     ),
     ActionSpec(
         id="refresh",

@@ -17,8 +17,10 @@ from tui.app.clusters import OpenClusters
 from tui.app.main import MainScreen
 from tui.app.takeover import Takeover
 from tui.app.workspace import STARTUP_DELAY, Workspace
+from tui.terminal.background import remember_background
 from tui.terminal.clipboard import wrapped
 from tui.terminal.textual_internals.base import TerminalApp
+from tui.terminal.textual_internals.raw_keys import BackgroundReported
 from tui.text.look.tokens import ColorMode, palette
 from tui.views.bridge import INTERVAL
 from tui.views.locations import Location
@@ -82,6 +84,8 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         self._takeover = takeover
         self._problems, self._at = problems, at
         self._errors = 0
+        self._theme_name = ""
+        """The argument of the latest ``:theme``."""
         self.main = MainScreen(self, keymap)
         self.clusters = OpenClusters(self, session, start, others=other_contexts, demo_if_none=demo_if_none)
         if takeover is not None:
@@ -117,7 +121,17 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         self.write_sequence(wrapped(text, os.environ))
 
     def use_theme(self, name: str) -> None:
-        choice = self.session_factory.theme(name)
+        self._use_colours(self.session_factory.theme(name))
+        self._theme_name = name
+        self.workspace.show_message(f"theme {name}")
+
+    def on_background_reported(self, message: BackgroundReported) -> None:
+        """Follows a reply that came too late for the first paint, unless the user has chosen a theme."""
+        remember_background(message.dark)
+        if (choice := self.session_factory.theme(self._theme_name)) != self.appearance.choice:
+            self._use_colours(choice)
+
+    def _use_colours(self, choice: ColorMode) -> None:
         self.appearance = replace(self.appearance, choice=choice)
         self.ansi_color = choice.ansi
         self.painter = Painter(palette(choice), ascii=self.appearance.ascii)
@@ -125,7 +139,6 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         for widget in (self.main, *self.main.walk_children()):
             widget.notify_style_update()
             widget.refresh()
-        self.workspace.show_message(f"theme {name}")
 
     # Start-up
 

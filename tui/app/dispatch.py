@@ -160,6 +160,12 @@ def _open_menu(workspace: Workspace) -> None:
     workspace.dialog.open(ActionMenu(workspace, workspace.dialog.content))
 
 
+def _suspend(workspace: Workspace, *_: str) -> None:
+    from tui.app.suspending import suspend
+
+    suspend(workspace)
+
+
 def _scope(workspace: Workspace, name: str = "") -> None:
     from tui.app.scoping import choose_scope
 
@@ -237,6 +243,7 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "scope": _scope,
     "last-view": _last_view,
     "quit": lambda workspace, *_: workspace.app.clusters.quit(),
+    "suspend": _suspend,
     "refresh": _refresh,
     "theme": lambda workspace, name="", *_: workspace.app.use_theme(name),
     "context": lambda workspace, name: workspace.app.clusters.open_context(name),

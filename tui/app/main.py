@@ -12,6 +12,7 @@ from backends.util import own_container
 from backends.util.keys import TYPING
 from tui.actions.keys.input_guard import InputGuard
 from tui.actions.keys.keymap import Keymap
+from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
 from tui.app.chrome import Chrome
@@ -164,9 +165,12 @@ class MainScreen(SteadyScreen):
         """Routes a key to the open prompt, dialog, input or page, or else to the keymap."""
         event.stop()
         event.prevent_default()
-        workspace, guard, keymap, key = self.workspace, self.input_guard, self.keymap, event.key
+        workspace, guard, keymap = self.workspace, self.input_guard, self.keymap
         if self._to_shell(event):
             return
+        if not workspace.typed_ahead.active:
+            event.key = keymap.meaning(event.key)  # a field still gets ``event.character``
+        key = event.key
         if key == "escape" and self.toast.text and self._escape_discards_input():
             self.toast.hide()
             return
@@ -188,6 +192,8 @@ class MainScreen(SteadyScreen):
                 workspace.hint("key ignored in case it was accidental: wait a moment, then press it again")
             else:
                 workspace.hint("key ignored: typed too soon after this prompt opened")
+        elif keymap.is_bound_to(key, "suspend") and not is_typed(key) and not workspace.page.modes:
+            workspace.call("suspend")  # also from a dialog, an input or the dock's menu
         elif workspace.in_dock_menu:
             workspace.parts.dock.menu_key(event)
         elif key == "ctrl+c" and not workspace.overlay_has_keys:

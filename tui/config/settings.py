@@ -130,7 +130,12 @@ class RecordSettings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    theme: Theme = setting(one_of(get_args(Theme)), "auto", "`ansi` uses the terminal's 16 colours.", variable=True)
+    theme: Theme = setting(
+        one_of(get_args(Theme)),
+        "auto",
+        "`auto` follows the terminal's background. `ansi` uses its 16 colours.",
+        variable=True,
+    )
     color: Color = setting(one_of(get_args(Color)), "auto", "The colour depth.", variable=True)
     ascii: Switch = setting(values.SWITCH, "auto", "Draws with ASCII only. `auto` follows the locale.", variable=True)
     mouse: bool = setting(BOOL, True, "`false` leaves clicks and text selection to your terminal.", variable=True)
@@ -314,13 +319,14 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
 def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
     """Returns the keymap and a message for each problem with the user's key bindings."""
     from tui.actions.keys.keymap import Keymap
+    from tui.actions.keys.multiplexers import intercepted_keys
     from tui.actions.registry import actions_for
     from tui.config.custom_commands import custom_actions
     from tui.views.tables.registry import TABLES
 
     keys = {f"own.{name}": (command.key,) for name, command in config.commands.items() if command.key}
     actions = (*actions_for(TABLES), *custom_actions(config.commands))
-    keymap = Keymap(actions, {**config.keys, **keys}, config.keymap, config.aliases)
+    keymap = Keymap(actions, {**config.keys, **keys}, config.keymap, config.aliases, intercepted_keys(os.environ))
     return keymap, [f"keys: {clash.where}: {clash.text}" for clash in keymap.clashes]
 
 

@@ -224,6 +224,10 @@ def handle_key(
             dialog.at = dialog.fields + (dialog.at - dialog.fields + (1 if event.key == "right" else -1)) % len(buttons)
         case key if dialog.press(key, event.character) or scroll(key) or dialog.typing:
             pass
+        case "y" if dialog.yes and event.character != "y":
+            # The letter is on the y key in one Cyrillic layout, but on the n key in others.
+            ui.hint("to confirm, type a Latin y, or select the button with tab and press enter")
+            guard.interrupt()
         case "y" if dialog.yes:
             guard.expect_rest_of_answer("es")
             # A held key would otherwise confirm one prompt after another.

@@ -19,6 +19,8 @@ META = "bf\x7f"
 #: Characters that may follow ``ESC`` in a sequence (ECMA-48: CSI, SS3, DCS, SOS, ST, OSC, PM, APC), and ``ESC``.
 _SEQUENCES = "\x1b[OPX\\]^_"
 _KEY = re.compile(rf"\x1b(?=[^{re.escape(_SEQUENCES + META)}\t])")
+#: Alt or Option with left or right, as rxvt and macOS terminals send it. Escape before up or down is too common.
+_ALT_ARROW = re.compile(r"\x1b\x1b[\[O]([CD])")
 PASTE_BEGIN, PASTE_END = "\x1b[200~", "\x1b[201~"
 #: Seconds without input after which an unterminated paste is closed; otherwise it would swallow every key.
 PASTE_TIMEOUT = 10.0
@@ -105,6 +107,7 @@ def _bracket_paste(text: str) -> str:
 
 def _split(piece: str) -> list[str | Escape]:
     pieces: list[str | Escape] = []
+    piece = _ALT_ARROW.sub("\x1b[1;3\\1", piece)
     for number, part in enumerate(_KEY.split(piece)):
         pieces += [Escape()] if number else []
         pieces += [part] if part else []

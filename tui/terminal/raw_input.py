@@ -21,7 +21,8 @@ _REPORTS = (
     r"48(?:;\d[\d:]*){4}t",  # in-band resize
     r"\?\d+;\d\$y",  # mode reply
     # Keys in the kitty protocol that differ from xterm's: text keys, F1 to F4, any key with caps lock or num lock.
-    r"\d+(?:;[\d:]*){0,2}u|[PQS]|13(?:;\d+)?~|\d+;(?:6[5-9]|[7-9]\d|\d{3})[~A-FHPQS]",
+    r"\d[\d:]*(?:;[\d:]*){0,2}u|[PQS]|13(?:;\d+)?~|\d+;(?:6[5-9]|[7-9]\d|\d{3})[~A-FHPQS]",
+    r"\d+;\d+:\d[~A-FHPQS]",  # its repeats and releases
 )
 _SPECIAL = re.compile(rf"\x1b\[(?:200~|{'|'.join(_REPORTS)})")
 _INCOMPLETE = re.compile(r"\x1b(?:O|\[(?:[0-?]{0,64}\$?|M[^\x00-\x1f]{0,2}))?\Z")

@@ -35,7 +35,7 @@ def footer_actions(
     # A page's own keys come before the actions on its object.
     ranked.sort(key=lambda action: not action.needs_page)
     for action in sorted(ranked, key=lambda a: (a.heading != "Page", not (searched and a.searching), a.footer)):
-        if action.keys and action.keys[0] not in by_key and (searched or not action.searching):
+        if _arrives(keymap, action) and action.keys[0] not in by_key and (searched or not action.searching):
             by_key[action.keys[0]] = action
     return tuple(by_key.values())
 
@@ -114,10 +114,13 @@ def mode_footer(
     - ``leave``: the label of the back key. Pass an empty string if the page binds that key itself.
     """
     groups: dict[str, list[ActionSpec]] = {}
-    for action in sorted(keymap.mode_keys.of(modes), key=lambda action: action.footer):
+    actions = keymap.mode_keys.of(modes)
+    arriving = [action for action in actions if _arrives(keymap, action)]
+    for action in sorted(arriving, key=lambda action: action.footer):
         if action.footer and action.id not in without and availability(action, context) is True:
             groups.setdefault(action.shared or action.id, []).append(action)
-    ends = [(_usable_key(keymap, "help", typed), "keys" if typed else "help")]
+    ends = [(_usable_key(keymap, "palette", typed), "actions")] if len(arriving) < len(actions) else []
+    ends += [(_usable_key(keymap, "help", typed), "keys" if typed else "help")]
     ends += [(_usable_key(keymap, "back", typed) or "esc", leave)] if leave else []
     ends = [(key, word) for key, word in ends if key]
     for short in (False, True) if width >= _WIDE else (True,):
@@ -132,6 +135,11 @@ def mode_footer(
     for number, (key, word) in enumerate((*pairs[:fitting], *ends)):
         row += [*([(gap, "muted")] if number else []), (key, "strong bold"), (f" {word}", "muted")]
     return tuple(row)
+
+
+def _arrives(keymap: Keymap, action: ActionSpec) -> bool:
+    """Whether the action has a key that no multiplexer intercepts."""
+    return not keymap.intercepted.issuperset(action.keys)
 
 
 def _pair(members: Sequence[ActionSpec], labels: Mapping[str, str], short: bool) -> tuple[str, str]:

@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from backends.model import Kind
 from backends.util.wording import listing
+from tui.actions.keys.fallbacks import fallback
 from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, PREFIX, ModeKeys, is_typed, modes_overlap
 from tui.actions.keys.names import control_character, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
@@ -100,11 +101,14 @@ class Keymap:
         overrides: Mapping[str, Sequence[str]] | None = None,
         preset: str = "k9s",
         aliases: Mapping[str, str] | None = None,
+        intercepted: frozenset[str] = frozenset(),
     ) -> None:
         """``overrides`` holds the key bindings from the user's configuration file: ``{"logs": ["l", "f7"]}``.
 
-        Invalid or conflicting bindings are ignored and listed in ``self.clashes``.
+        Invalid or conflicting bindings are ignored and listed in ``self.clashes``. Keys that are ``intercepted``
+        before they reach dnet-tui stay bound, but hints prefer others.
         """
+        self.intercepted = intercepted
         self.aliases = aliases or {}
         """The user's aliases for the ``:`` prompt, each mapped to the command that it expands to."""
         self.preset = preset if preset in PRESETS else "k9s"
@@ -116,9 +120,11 @@ class Keymap:
             self.clashes.append(
                 KeyConflict("preset", f"Unknown keymap {preset}; the keymaps are {', '.join(PRESETS)}.")
             )
-        self.actions, conflicts = _apply_bindings(self.defaults, bindings)
+        bound, conflicts = _apply_bindings(self.defaults, bindings)
+        self.actions = tuple(_with_keys_last(action, intercepted) for action in bound)
         self.clashes += conflicts
         self._by_id = {action.id: action for action in self.actions}
+        self._bound = {normalize_key(key) for action in self.actions for key in action.keys}
         self._views: dict[str, dict[str, list[ActionSpec]]] = {}
         self._actions: dict[tuple[str, Kind | None, str], tuple[ActionSpec, ...]] = {}
         self.mode_keys = ModeKeys(self.actions)
@@ -141,6 +147,10 @@ class Keymap:
         If there is no such shortcut, the value is the equivalent command, ``:dock``.
         """
         return self.key(PREFIX) or ":dock"
+
+    def meaning(self, key: str) -> str:
+        """Returns the key that ``key`` acts as: itself if it is bound, or else its ``fallback``."""
+        return key if key in self._bound else fallback(key)
 
     def is_prefix(self, key: str) -> bool:
         return normalize_key(key) == self._prefix_key
@@ -216,7 +226,8 @@ class Keymap:
     def quit_hint(self, *, typing: bool = False) -> str:
         """Returns a hint on how to quit. While ``typing``, omits the keys that would be entered as text."""
         action = self.by_id("quit")
-        keys = [display(key) for key in (action.keys if action else ()) if not (typing and is_typed(key))]
+        arriving = [key for key in (action.keys if action else ()) if key not in self.intercepted]
+        keys = [display(key) for key in arriving if not (typing and is_typed(key))]
         options = keys[:1] if typing else [":q", *keys[:1]]
         return f"{' or '.join(options)} quits" if options else "to quit, press esc, then type :q"
 
@@ -274,6 +285,12 @@ class Keymap:
                     for key in action.keys:
                         table.setdefault(normalize_key(key), []).append(action)
         return self._views[view]
+
+
+def _with_keys_last(action: ActionSpec, keys: frozenset[str]) -> ActionSpec:
+    if keys.isdisjoint(action.keys):
+        return action
+    return replace(action, keys=tuple(sorted(action.keys, key=lambda key: key in keys)))
 
 
 def _is_heading(view: str, kind: Kind | None) -> bool:
@@ -366,6 +383,9 @@ def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, 
         for later, other in ((first, second), (second, first))
         if (later.low_priority or key in later.low_priority_keys) and later.id not in bindings and other.id in bindings
     }
+    # A page's own key is no conflict, but would hide the user's binding on that page.
+    own = {key for action in actions if action.id in bindings and not action.mode for key in action.keys}
+    lost |= {(a.id, key) for a in actions if a.mode and a.id not in bindings for key in own & set(a.low_priority_keys)}
     return tuple(
         replace(a, keys=tuple(key for key in a.keys if (a.id, normalize_key(key)) not in lost))
         if a.low_priority or a.low_priority_keys

@@ -87,9 +87,12 @@ def mode_action(mode: str, name: str, title: str, help: str, *keys: str, **field
     """Builds an action whose keys work only while a page is in one particular state, ``mode``.
 
     For example, the mode ``form.list`` is active while a form's dropdown list is open. Extra keyword arguments are
-    passed on to ``ActionSpec``.
+    passed on to ``ActionSpec``. An action on ``ctrl+s`` is also on ``F10``.
     """
     id = f"{mode.partition('.')[0]}.{name}"
+    if "ctrl+s" in keys:  # which zellij takes
+        keys = (*keys, "f10")
+        fields["low_priority_keys"] = ("f10",)
     return page_action(id, title, help, *keys, call=id, views=frozenset({MODES[mode].view}), mode=mode, **fields)
 
 

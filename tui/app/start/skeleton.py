@@ -7,10 +7,11 @@ To appear quickly, it uses plain escape codes and imports as little as possible.
 from __future__ import annotations
 
 import os
+import time
 
 from backends.util import folders
-from tui.text.look.colors import ANSI, THEMED
-from tui.text.look.detection import color_depth, is_dark, requested_color, wants_ascii
+from tui.text.look.colors import ANSI, ANSI_LIGHT, THEMED
+from tui.text.look.detection import asks_for_background, color_depth, is_dark, requested_color, wants_ascii
 from tui.views import tabs
 from tui.views.catalog import VIEWS
 
@@ -22,6 +23,10 @@ if TYPE_CHECKING:
 _ATTRIBUTES = {"muted": "2", "strong": "1"}
 #: Ways to write the ``ascii`` setting.
 _SWITCH = dict.fromkeys(("yes", "true", "1", "on"), "yes") | dict.fromkeys(("no", "false", "0", "off"), "no")
+#: Asks for the background colour (OSC 11). Nothing waits for the reply: ``tui.terminal.background`` finds it later.
+_BACKGROUND_QUERY = "\x1b]11;?\a"
+#: Seconds after the query until which a failed start waits for the reply, which the user's shell would take for keys.
+_REPLY_TIME = 0.5
 
 
 class Skeleton:
@@ -32,6 +37,7 @@ class Skeleton:
         self.attributes: list[object] | None = None
         """Original terminal settings."""
         self._shown = False
+        self._reply_due = 0.0
 
     def show(self) -> None:
         """Switches to the terminal's alternate screen, and draws a placeholder UI while the app starts.
@@ -42,6 +48,8 @@ class Skeleton:
         environ = dict(os.environ)
         text = frame(self._options, *terminal_size(), environ, read_appearance(environ))
         write(text)
+        if _BACKGROUND_QUERY in text:
+            self._reply_due = time.monotonic() + _REPLY_TIME
         self._shown = True
         self._install_signal_handlers()
 
@@ -64,6 +72,7 @@ class Skeleton:
     def restore(self) -> None:
         """Leaves the alternate screen and restores the terminal settings. Idempotent."""
         if self._shown:
+            self._discard_reply()
             # Also reset every mode that Textual may have enabled, in case it crashed.
             write("\x1b[<2u\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l\x1b[?2004l\x1b[?2048l")
             write("\x1b[?7h\x1b[0m\x1b[?1049l\x1b[?25h")
@@ -76,6 +85,17 @@ class Skeleton:
             except termios.error:
                 pass
             self.attributes = None
+
+    def _discard_reply(self) -> None:
+        import select
+        import termios
+
+        if self._reply_due:
+            try:
+                select.select([0], [], [], max(0.0, self._reply_due - time.monotonic()))
+                termios.tcflush(0, termios.TCIFLUSH)
+            except OSError, termios.error:
+                pass  # the terminal is gone
 
     def mark_left(self) -> None:
         """Records that the app has left the terminal's alternate screen, so ``restore`` need not leave it again."""
@@ -145,6 +165,8 @@ def frame(
     """
     config = config or {}
     sgr = _SgrStyler(options, environ, config)
+    if sgr.asks:
+        sgr.depth = "16"  # the terminal's own background, so that a light terminal does not flash dark
     plain = wants_ascii(environ, "yes" if options.ascii else _SWITCH.get(config.get("ascii", "").lower(), "auto"))
     heavy, thin = "=-" if plain else "━─"
     dot = "~" if heavy == "=" else "◐"
@@ -152,6 +174,8 @@ def frame(
     view = options.view or "overview"
 
     out = ["\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h", sgr("bg", "text"), "\x1b[2J\x1b[H"]
+    if sgr.asks:
+        out.append(_BACKGROUND_QUERY)
     head, status = _context(options, environ), f"{dot} {'opening' if options.replay else 'connecting'} "
     out.append(_row(1, width, sgr("surf", "text")))
     out += [" ", sgr("surf", "accent", bold=True), "dnet", sgr("surf", "text"), "  "]
@@ -209,6 +233,7 @@ class _SgrStyler:
         theme = options.theme or config.get("theme", "")
         self.light = not is_dark(environ, theme)
         self.depth = color_depth(environ, requested_color(theme, config.get("color", ""), options.no_color))
+        self.asks = asks_for_background(environ, theme, self.depth)
 
     def __call__(self, background: str, foreground: str, bold: bool = False) -> str:
         codes = ["0"] + (["1"] if bold else [])
@@ -225,7 +250,8 @@ class _SgrStyler:
         ``base`` is 30 for the foreground, and 40 for the background.
         """
         if self.depth == "16":
-            return str(base + ANSI[token] % 8 + (60 if ANSI[token] >= 8 else 0)) if token in ANSI else ""
+            number = (ANSI_LIGHT if self.light else ANSI).get(token)
+            return "" if number is None else str(base + number % 8 + (60 if number >= 8 else 0))
         rgb, index = THEMED[token][self.light]
         if self.depth == "256":
             return f"{base + 8};5;{index}"

@@ -18,6 +18,7 @@ from tui.config.first_requests import FirstRequests, first_kinds
 from tui.config.options import StartOptions
 from tui.config.settings import Settings, keymap_of, load_user_config
 from tui.screens.registry import page_id
+from tui.terminal.background import BackgroundReplies, remember_background
 from tui.terminal.keyboard import Keyboard
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.pen import erases_in_colour
@@ -81,8 +82,18 @@ class Startup:
                 except Exception as error:
                     self.error = error
                 due = None
-            self.keyboard.buffer_pending()
+            self._read_input()
             import_module(module)
+
+    def _read_input(self) -> bool:
+        """Buffers the terminal's input, and follows its reply about the background. Returns whether keys were typed."""
+        self.keyboard.buffer_pending()
+        replies = BackgroundReplies()
+        keys = replies.feed("".join(self.keyboard.buffered))
+        if replies.dark is not None:
+            remember_background(replies.dark)
+            self.choice = choose_theme("", self.config, self._options)
+        return bool(keys) or replies.holds_key
 
     def _show(self, engine: EndpointSpec, responses: Prefetch) -> None:
         config, location = self.config, self.start
@@ -103,8 +114,8 @@ class Startup:
         )
         spec = table_of(location, columns=config.columns, plain=is_standalone(snapshot))
         banner = banner_of(engine, config, self._options)
+        self._read_input()
         self.memory.add_frame(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)
         frame = self.memory.changes()
-        self.keyboard.buffer_pending()
-        self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.buffered)
+        self.snapshot, self.typed_blind = snapshot, self._read_input()
         write(frame)

@@ -35,6 +35,9 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 _ESCAPE_DELAY, _LONGEST_WAIT = 0.04, 1.0
 #: Pushes "no enhancements" on the terminal's stack of kitty keyboard modes, and pops it.
 _LEGACY_KEYS, _PREVIOUS_KEYS = "\x1b[>0u", "\x1b[<u"
+#: Textual asks the kitty protocol to report every key, even shift. We ask only for unambiguous sequences (flag 1) with
+#: the key's place in the US layout (flag 4). Text then arrives as text, composed by the terminal.
+_TEXTUAL_KEYS, _OUR_KEYS = "\x1b[>25u", "\x1b[>5u"
 
 
 class _TerminalWriter:
@@ -106,15 +109,14 @@ class HandoverDriver(LinuxDriver):
         In that case ``data`` is dropped. The screen is repainted when the app resumes.
         """
         if not self._handed_over:
-            super().write(data)
+            super().write(_OUR_KEYS if data == _TEXTUAL_KEYS else data)
 
     def capture_keys(self, prefix: str | None) -> None:
         """Turns key parsing off, so that raw input can be forwarded to a shell.
 
         ``prefix`` is the control character that ends raw input when typed. Pass ``None`` to turn parsing on again.
 
-        The kitty keyboard protocol is off during raw input, because the protocol ignores the user's keyboard layout.
-        For example, it reports alt+< as alt+shift+comma, and ^c on a Cyrillic layout as ctrl with a Cyrillic letter.
+        The kitty keyboard protocol is off during raw input, because the shell has not asked for it.
         """
         self.capture.request(prefix)
         legacy = prefix is not None and not constants.DISABLE_KITTY_KEY

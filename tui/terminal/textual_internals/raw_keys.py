@@ -13,12 +13,15 @@ from collections.abc import Callable, Iterable, Iterator
 
 from textual._xterm_parser import XTermParser
 from textual.events import Key, Paste
+from textual.keys import Keys
 from textual.message import Message
 
+from tui.terminal.background import BackgroundReplies
 from tui.terminal.emulation.keys import encode_key
 from tui.terminal.emulation.modes import Modes
 from tui.terminal.escapes import Escape, Escapes
-from tui.terminal.raw_input import InputKind, RawInput
+from tui.terminal.key_sequences import simplified
+from tui.terminal.raw_input import KEY_DELAY, InputKind, RawInput
 
 _log = logging.getLogger(__name__)
 
@@ -33,6 +36,27 @@ class RawKeys(Key):
 
 
 RawKeys.handler_name = Key.handler_name  # Textual derives it from the class name
+
+
+class BackgroundReported(Message):
+    """The terminal has said whether its background is dark."""
+
+    def __init__(self, dark: bool) -> None:
+        super().__init__()
+        self.dark = dark
+
+
+class _KeyParser(XTermParser):
+    """Textual's parser, for which each key is first reduced to one sequence."""
+
+    def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[Key]:
+        simple = simplified(sequence)
+        if sequence and not simple:
+            return [Key(Keys.Ignore, sequence)]
+        # Without the kitty protocol, Textual would read alt+left as escape and left.
+        if keys := self._parse_extended_key(simple):
+            return [key.copy() for key in keys]
+        return super()._sequence_to_key_events(simple, alt)
 
 
 class KeyCapture:
@@ -92,7 +116,9 @@ class InputDecoder:
 
     def __init__(self, capture: KeyCapture, post: Callable[[Message], None]) -> None:
         self._capture, self._post = capture, post
-        self._parser, self._escapes, self._raw = XTermParser(), Escapes(), RawInput()
+        self._parser, self._escapes, self._raw = _KeyParser(), Escapes(), RawInput()
+        self._replies = BackgroundReplies()
+        self._last_input = 0.0
 
     @property
     def deadline(self) -> float | None:
@@ -100,9 +126,19 @@ class InputDecoder:
 
         ``None`` if no input is waiting to be flushed.
         """
+        if self._capture.on and self._replies.holds_key:
+            return self._last_input + KEY_DELAY
         return self._raw.deadline
 
     def feed(self, text: str, now: float) -> None:
+        self._last_input = now
+        was_dark = self._replies.dark
+        text = self._replies.feed(text)
+        if self._replies.dark is not None and self._replies.dark != was_dark:
+            self._post(BackgroundReported(self._replies.dark))
+        self._decode(text, now)
+
+    def _decode(self, text: str, now: float) -> None:
         raw = self._raw
         raw.add(text, now)
         while True:
@@ -129,6 +165,7 @@ class InputDecoder:
 
         For example, a lone ``ESC`` byte becomes the Escape key. Returns whether any buffered input was parsed.
         """
+        self._release_key()
         if self.deadline is not None and now >= self.deadline:
             self.flush()
         pieces = self._escapes.tick(now)
@@ -141,8 +178,13 @@ class InputDecoder:
 
         This buffer is used only while keyboard input goes to a shell pane.
         """
+        self._release_key()
         for piece in self._raw.flush():
             self._post_raw(*piece)
+
+    def _release_key(self) -> None:
+        if key := self._replies.release_key():
+            self._decode(key, self._last_input)
 
     def _post_raw(self, kind: InputKind, text: str) -> None:
         if kind is InputKind.PASTE:
@@ -180,7 +222,7 @@ class InputDecoder:
             yield
         except Exception:
             _log.exception("cannot parse terminal input")
-            self._parser, self._escapes = XTermParser(), Escapes()
+            self._parser, self._escapes = _KeyParser(), Escapes()
 
 
 def _valid(text: str) -> str:

@@ -58,6 +58,8 @@ ANSI = {
     "r5": 6,
     "r6": 7,
 }
+#: The same on a light background, where cyan, yellow and white are hard to read.
+ANSI_LIGHT = ANSI | {"accent": 4, "onaccent": 15, "warn": 5, "chg": 4, "err": 1, "r1": 4, "r2": 1, "r5": 8, "r6": 0}
 
 
 def rgb_of_index(index: int) -> tuple[int, int, int]:

@@ -33,18 +33,29 @@ def color_depth(environ: Mapping[str, str], color: str) -> str:
     term = environ.get("TERM", "").lower()
     if environ.get("NO_COLOR") or term in ("dumb", "unknown"):
         return "none"
-    if environ.get("COLORTERM", "").strip().lower() in ("truecolor", "24bit") or environ.get("WT_SESSION"):
-        return "truecolor"
-    if term.startswith(_TRUE_TERMS) or term.endswith("-direct"):
-        return "truecolor"
+    announced = environ.get("COLORTERM", "").strip().lower() in ("truecolor", "24bit") or environ.get("WT_SESSION")
+    if announced or term.startswith(_TRUE_TERMS) or term.endswith("-direct"):
+        return "256" if _in_gnu_screen(environ, term) else "truecolor"
     return "256" if "256" in term else "16"
+
+
+def _in_gnu_screen(environ: Mapping[str, str], term: str) -> bool:
+    """GNU screen inherits the outer terminal's variables, but misreads 24-bit colours. tmux may use its ``TERM``."""
+    return bool(environ.get("STY")) or (term.startswith("screen") and not environ.get("TMUX"))
+
+
+def asks_for_background(environ: Mapping[str, str], theme: str, depth: str) -> bool:
+    """Returns whether to ask the terminal for its background colour. Consoles might print the question."""
+    is_console = environ.get("TERM", "").lower().startswith(("linux", "vt", "cons", "dumb"))
+    return theme not in ("dark", "light") and depth != "none" and not is_console
 
 
 def is_dark(environ: Mapping[str, str], theme: str) -> bool:
     """Returns whether the terminal's background is dark. A ``theme`` of ``dark`` or ``light`` overrides the detection.
 
     Terminals such as rxvt and Konsole put the background's colour number in the last field of ``COLORFGBG``. Colours 0
-    to 6 and 8 are dark. If the variable is not set, the background is assumed to be dark.
+    to 6 and 8 are dark. A terminal's reply about its background replaces the variable. Without either, the background
+    is assumed to be dark.
     """
     if theme in ("dark", "light"):
         return theme == "dark"

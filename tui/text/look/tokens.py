@@ -11,7 +11,7 @@ from msgspec import Struct
 from rich.color import Color, ColorSystem
 from rich.style import Style
 
-from tui.text.look.colors import ANSI, THEMED, rgb_of_index
+from tui.text.look.colors import ANSI, ANSI_LIGHT, THEMED, rgb_of_index
 from tui.text.look.detection import DEPTHS, color_depth, is_dark
 from tui.text.span import ATTRIBUTES, TOKENS, Span
 
@@ -105,7 +105,8 @@ class Palette:
             case Depth.C256:
                 return Color.from_rgb(*rgb_of_index(index))
             case Depth.C16:
-                return Color.from_ansi(ANSI[token]) if token in ANSI else Color.default()
+                numbers = ANSI if self.choice.dark else ANSI_LIGHT
+                return Color.from_ansi(numbers[token]) if token in numbers else Color.default()
             case Depth.MONO:
                 return Color.default()
 

@@ -161,7 +161,7 @@ def test_help_of_an_input_page_lists_only_usable_keys() -> None:
     # THEN help is on F9, and neither views nor filters are there
     assert [group.title for group in groups] == ["Unlock", "Typing", "Everywhere", "Symbols"]
     everywhere = next(group for group in groups if group.title == "Everywhere")
-    assert {row.key for row in everywhere.rows} == {"^p", "F9", "F6", "esc", "^q"}
+    assert {row.key for row in everywhere.rows} == {"^p F12", "F9", "F6", "esc", "^q"}
 
 
 def test_help_without_a_selection_lists_a_key_once() -> None:

@@ -24,7 +24,7 @@ def cells(text: str, width: int, height: int) -> list[str]:
     """The screen of a terminal of that size after escape codes: cursor moves and text only."""
     rows = [[" "] * width for _ in range(height)]
     y = x = 0
-    for move, other, char in re.findall(r"\x1b\[(\d*;\d*|)H|(\x1b\[[?\d;]*[A-Za-z])|([^\x1b])", text):
+    for move, other, char in re.findall(r"\x1b\[(\d*;\d*|)H|(\x1b\[[?\d;]*[A-Za-z]|\x1b\].*?\a)|([^\x1b])", text):
         if char:
             if y < height and x < width:
                 rows[y][x] = char
@@ -108,6 +108,7 @@ def test_frame_shows_the_start_view() -> None:
 def test_escape_sequences_in_arguments_are_not_written() -> None:
     # GIVEN a host with an escape sequence in it
     text = frame(parse(["-H", "unix:///\x1b]0;pwned\x07"]), 80, 24, UTF8)
+    text = text.replace("\x1b]11;?\a", "")  # our own query
     # THEN it is not written
     assert "\x1b]" not in text
     assert "\x07" not in text

@@ -105,8 +105,11 @@ def test_with_16_colours_the_cursor_is_reversed_and_has_no_colours_of_its_own() 
     [
         ({"TERM": "xterm-256color"}, Depth.C256),
         ({"TERM": "xterm-256color", "COLORTERM": "truecolor"}, Depth.TRUE),
-        ({"TERM": "screen-256color", "COLORTERM": "24bit"}, Depth.TRUE),
+        ({"TERM": "tmux-256color", "COLORTERM": "24bit"}, Depth.TRUE),
         ({"TERM": "xterm-kitty"}, Depth.TRUE),
+        ({"TERM": "xterm-256color", "COLORTERM": "truecolor", "STY": "1.a", "TMUX": "x"}, Depth.C256),
+        ({"TERM": "screen", "COLORTERM": "truecolor"}, Depth.C256),
+        ({"TERM": "screen", "COLORTERM": "truecolor", "TMUX": "x"}, Depth.TRUE),
         ({"TERM": "tmux-direct"}, Depth.TRUE),
         ({"TERM": "xterm"}, Depth.C16),
         ({"TERM": "linux"}, Depth.C16),
