@@ -8,10 +8,12 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace as changed
 
+from backends.diagnosis.trace import tester
 from backends.diagnosis.trace.bindings import find_unused
+from backends.diagnosis.trace.ends import end_of
 from backends.diagnosis.trace.evaluate import report
 from backends.diagnosis.trace.evidence import Evidence
-from backends.model import Container, Key
+from backends.model import Container, Key, Snapshot
 from backends.model.container import PortBinding
 from backends.util.errors import NotFound
 from tests.unit.backends.diagnosis.trace.test_report import container, evidence_for, network
@@ -85,3 +87,11 @@ async def test_a_stopped_container_is_not_started_if_its_port_has_moved_to_anoth
     trace = report(await refused(STOPPED, successor))
     assert "next publishes container port 81 as port 80 on two" in trace.message
     assert not trace.fault.fix
+
+
+@pytest.mark.parametrize(("host_port", "tested"), [(8080, (81,)), (0, ())])
+def test_without_a_listener_a_published_port_is_tested_but_not_an_exposed_one(host_port, tested) -> None:
+    idle = changed(INTERNAL, ports=(PortBinding(container_port=81, host_port=host_port),))
+    snapshot = Snapshot(containers={idle.id: idle})
+    end = end_of(snapshot, idle.key)
+    assert tester.Tester(SimpleNamespace(inside=None, snapshot=snapshot), end, end, 0, "tcp")._chosen_ports() == tested
