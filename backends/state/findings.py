@@ -15,7 +15,6 @@ from backends.model.service import ONE_OFF_LABEL
 from backends.state.evaluation import services_health
 from backends.state.grouping import Grouping, Memo
 from backends.state.health import container_health, network_health, node_health, quorum
-from backends.state.placement import no_node_summary
 from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
 from backends.state.service_health import ServiceHealth, stop_reason
@@ -84,8 +83,9 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
         # There may be thousands, and time alone changes few.
         late = tuple(id for id, h in health.items() if h.state == "starting" and _is_slow(h, now))
         timed = (late, *(id for id, at in s.killed.items() if now - at < RECENT))
-        inputs = (health, s.services, s.nodes, overlays, s.tasks, s.diagnoses)
-        return _SERVICES.get(s, inputs, lambda: tuple(_service_findings(s, health, now)), hash((timed, now // 60)))
+        inputs = (health, s.services, s.nodes, overlays, s.tasks)
+        found = _SERVICES.get(s, inputs, lambda: tuple(_service_findings(s, health, now)), hash((timed, now // 60)))
+        return _DIAGNOSED.get(s, (found, s.diagnoses), lambda: _with_causes(found, s, health))
 
     slow = _SLOW.get(
         s,
@@ -271,8 +271,6 @@ def _is_slow(health: ServiceHealth, now: float) -> bool:
 
 
 def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
-    if s.diagnoses:  # the first paint has none
-        from backends.state.known_causes import service_cause
     for id, h in health.items():
         is_slow = h.state == "starting" and _is_slow(h, now)
         if not is_slow and h.state not in ("failing", "stuck", "pending", "degraded", "updating"):
@@ -287,6 +285,8 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
         elif h.state == "stuck":
             suggestions = ["why", "open"]
         elif h.state == "pending":
+            from backends.state.placement import no_node_summary  # most first paints do without it
+
             suggestions = ["why", "open"]
             if obstacle := no_node_summary(service, s):
                 brief = f"no suitable node: {obstacle}"
@@ -311,9 +311,23 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             tuple(suggestions),
             hint,
             brief if h.shown[0] >= h.shown[1] else "",
-            service_cause(s, id, now) if s.diagnoses else "",
-            h.began_before,
+            began_before=h.began_before,
         )
+
+
+def _with_causes(found: tuple[Finding, ...], s: Snapshot, health: Mapping[str, ServiceHealth]) -> tuple[Finding, ...]:
+    """Adds the diagnoses, of which a few arrive every second, without building the services' findings again."""
+    if not s.diagnoses:  # the first paint has none
+        return found
+    from backends.state.known_causes import has_problem, known_cause
+
+    def with_cause(finding: Finding) -> Finding:
+        known = known_cause(s, finding.key.id)
+        if known is None or not has_problem(health[finding.key.id]):
+            return finding
+        return replace(finding, cause=known.sentence)
+
+    return tuple(map(with_cause, found))
 
 
 _HELD: Grouping[Service] = Grouping(
@@ -466,6 +480,7 @@ _PUBLISHING: Grouping[Task] = Grouping("tasks", lambda task: ("",) if task.host_
 _WITH_HOST_PORTS: Grouping[Service] = Grouping(
     "services", lambda each: ("",) if any(port.mode == "host" for port in each.ports) else (), lambda each: each.name
 )
+_DIAGNOSED: Memo[tuple[Finding, ...]] = Memo()
 _SERVICES: Memo[tuple[Finding, ...]] = Memo()
 _SLOW: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 
 from backends.model import Kind, KnownCause, Snapshot, Task
 from backends.state.evaluation import services_health
@@ -54,4 +55,9 @@ def task_cause(snapshot: Snapshot, task: Task) -> str:
 
 def symptoms(task: Task) -> tuple[object, ...]:
     """What stays the same from one restart of a loop to the next."""
-    return task.state, task.exit_code, task.image, task.error and re.sub(r"[0-9a-z]{25,}", "", task.error)
+    return task.state, task.exit_code, task.image, _without_ids(task.error)
+
+
+@lru_cache(maxsize=1024)
+def _without_ids(error: str) -> str:
+    return re.sub(r"[0-9a-z]{25,}", "", error)

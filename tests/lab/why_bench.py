@@ -61,20 +61,23 @@ def _pending(lab: Lab, existing: int, total: int) -> None:
 
 
 def idle(lab: Lab, program: str = "") -> None:
-    """Prints what an open Overview costs, once it has diagnosed every service, and what the manager's dockerd pays."""
+    """Prints what an open Overview costs, early and once it has diagnosed every service, and what dockerd pays."""
 
-    def percent(*pids: int) -> list[str]:
+    def percent(*pids: int, seconds: float = _IDLE) -> list[str]:
         before = [*map(cpu_seconds, pids)]
-        time.sleep(_IDLE)
-        return [f"{(cpu_seconds(pid) - old) / _IDLE * 100:.1f} %" for pid, old in zip(pids, before, strict=True)]
+        time.sleep(seconds)
+        return [f"{(cpu_seconds(pid) - old) / seconds * 100:.1f} %" for pid, old in zip(pids, before, strict=True)]
 
     dockerd = process_in(lab.manager, "dockerd")
     alone = "" if program else f", or {percent(dockerd)[0]} without it"
     argv = [program] if program else PROGRAM
     with TerminalProgram(lab.manager.enter(argv, cwd=REPOSITORY)) as app:
-        time.sleep(10 + len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
+        time.sleep(10)
+        early = percent(process_in(lab.manager, "dnet-tui"), seconds=20)[0]
+        time.sleep(len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
         own, engine = percent(process_in(lab.manager, "dnet-tui"), dockerd)
         assert ("pending" if program else "Problems") in screen(app.since(0))  # 0.16.1 has another title
+    own += f" ({early} from 10 to 30 s)"
     print(f"idle Overview{' of the baseline' * bool(program)}: {own} of a core; dockerd {engine}{alone}", flush=True)
 
 

@@ -4,6 +4,7 @@ import pytest
 
 from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.report import why_entries
+from backends.state import findings
 from backends.state.placement import placement
 from tests.unit.backends.diagnosis.why.cases import NOW, case_of
 from tests.unit.backends.diagnosis.why.stages.test_health import CURL, failing
@@ -42,3 +43,14 @@ def test_selected_overview_row_has_the_whole_sentence():
     shown = render(FINDINGS, row, RenderContext(snapshot, NOW), place_columns(FINDINGS, 80, False), 80)
     shown = shown.expanded or shown
     assert known.sentence in " ".join(plain(part).strip() for part in (*shown.cells, *shown.extra_lines))
+
+
+def test_new_diagnosis_does_not_rebuild_the_findings_of_all_services(monkeypatch):
+    # GIVEN the findings before the diagnosis
+    case = failing(CURL, None, args=("httpd", "-p", "81"))
+    assert [one.cause for one in findings.findings(case.snapshot, NOW) if one.key.id == "s1"] == [""]
+    # WHEN the diagnosis arrives THEN only the cause is added
+    known = diagnose(case).known
+    monkeypatch.setattr(findings, "_service_findings", lambda *_: pytest.fail("built again"))
+    diagnosed = replace(case.snapshot, diagnoses={"s1": known})
+    assert [one.cause for one in findings.findings(diagnosed, NOW) if one.key.id == "s1"] == [known.sentence]
