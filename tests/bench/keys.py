@@ -1,8 +1,9 @@
 """``python -m tests.bench.keys [CONTAINERS]``: latency of the first press of each key in the main lists, and the bytes
 sent for typing and repainting.
 
-The clock stops at the first output, even if that is only ``working...``. Visible characters are the uncompressed bytes
-without whitespace and terminal codes.
+A key is pressed only while the list is on screen. The clock stops at the first output that is more than new ages or
+metrics, even if that is only ``working...``. Visible characters are the uncompressed bytes without whitespace and
+terminal codes.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from backends.model import Kind
 from tests.bench.client import DNET, listed
 from tests.bench.engine import BenchEngine
 from tests.bench.measure import first_containers, ms
-from tests.bench.terminal import TerminalProgram, visible
+from tests.bench.terminal import TerminalProgram, screen, visible
 from tests.lab.slow_link import RATE, ROUND_TRIP
 from tui.actions.keys.input_guard import IDLE_TIME
 from tui.config.settings import Settings, keymap_of
@@ -28,6 +29,9 @@ _VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
 _OTHER_VIEWS = {"Overview": b"1", "tasks": b"4", "stacks": b"7", "topology": b"8", "events": b"9"}
 #: Actions that hand over the terminal (``tests.lab.shell_bench`` times them) or exit.
 _LEAVING = ("shell", "attach", "quit", "suspend", "editor")
+#: What is redrawn without a key: numbers with their units, such as ``up 5m`` or ``3 s ago``.
+_TICK = re.compile(rb"(?:\d[\d.,:]*+ ?[A-Za-z%]{0,3}+|ago|up|\s)*+")
+_ATTEMPTS = 5
 
 
 def _keys(view: str) -> dict[str, bytes]:
@@ -46,10 +50,39 @@ def _keys(view: str) -> dict[str, bytes]:
     }
 
 
+def is_response(data: bytes) -> bool:
+    return not _TICK.fullmatch(visible(data))
+
+
+def shows_list(shown: str, view: str) -> bool:
+    """Whether a screen is the list itself: not a part of it, nor a page, dialog or prompt that has the keys."""
+    rows = shown.splitlines()
+    if len(rows) < 4:
+        return False
+    return bool(re.match(rf"━━ \[?{view.capitalize()}\b(?!\]? [›/])", rows[2])) and "/ filter" in rows[-1]
+
+
+def _return_to(app: TerminalProgram, view: str) -> None:
+    """Closes whatever the last key opened. Raises ``RuntimeError`` if the list does not come back."""
+    for _ in range(_ATTEMPTS):
+        # After a prompt opens or closes, keys are ignored until the keyboard has been idle.
+        time.sleep(IDLE_TIME)
+        for back, still in ((b"\x1b", 0.1), (b"\x1b", IDLE_TIME + 0.1), (_VIEWS[view], 0.1)):
+            app.send(back)
+            time.sleep(still)
+        offset = app.written
+        os.kill(app.process.pid, signal.SIGCONT)  # a full repaint
+        is_back = app.when(lambda data: shows_list(screen(data), view), offset=offset, timeout=3.0)
+        app.rest(0.05, 0.6)
+        if is_back:
+            return
+    raise RuntimeError(f"the list of {view} is not on the screen:\n{screen(app.since(offset))}")
+
+
 def _effect(app: TerminalProgram, key: bytes) -> tuple[float, bool]:
-    """Returns the milliseconds to the first output, and whether that output was the busy indicator."""
+    """Returns the milliseconds to the response, and whether that was the busy indicator."""
     offset = app.written
-    took = ms(app.send(key), app.when(bool, offset=offset, timeout=1.0))
+    took = ms(app.send(key), app.when(is_response, offset=offset, timeout=1.0))
     app.rest(0.12, 0.6)
     return took, b"working..." in app.since(offset)[:40]
 
@@ -61,15 +94,10 @@ def effects(count: int) -> None:
     with BenchEngine(count) as engine, chdir(engine.folder), DNET.start(engine, DNET_TUI_SSH="false") as app:
         app.when(listed)
         time.sleep(5)
-        for view, tab in _VIEWS.items():
+        for view in _VIEWS:
             for action, key in _keys(view).items():
                 if action not in times:
-                    # After a prompt opens or closes, keys are ignored until the keyboard has been idle.
-                    time.sleep(IDLE_TIME)
-                    for back, still in ((b"\x1b", 0.1), (b"\x1b", IDLE_TIME + 0.1), (tab, 0.1)):
-                        app.send(back)
-                        time.sleep(still)
-                    app.rest(0.05, 0.6)
+                    _return_to(app, view)
                     times[action], busy = _effect(app, key)
                     busy_count += busy
     seen = sorted(((took, action) for action, took in times.items() if took == took), reverse=True)
