@@ -29,7 +29,7 @@ def table(quick: bool = False, alone: bool = False) -> None:
     _row("containers, 160x48", (f"{client.name} {count:,}" for client, count in cases))
     print("|--" * (1 + len(cases)) + "|")
     starts = measure.starts([*cases, *((client, 1000) for client in EARLIER)], 9)
-    for at, name in enumerate(("first output", "first list with data", "first key handled (pressed at that list)")):
+    for at, name in enumerate(measure.START_ROWS):
         _row(name, (_ms(result[at]) for result in starts[: len(cases)]))
         if EARLIER:
             _row("  the baseline", (_ms(starts[-1][at]),))

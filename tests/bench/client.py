@@ -40,6 +40,8 @@ class Client:
     """Whether it needs a controlling terminal."""
     path: str = ""
     """Path of the executable, if it is a single file."""
+    late_key: bytes = b""
+    """A key that moves the cursor, but only once the program has fully loaded. Empty if all keys are like that."""
 
     def start(
         self, engine: BenchEngine, view: str = "containers", *, columns: int = 160, rows: int = 48, **more: str
@@ -61,8 +63,8 @@ def _dnet(engine: BenchEngine, view: str, argv: Sequence[str] = PROGRAM) -> tupl
     return [*argv, "-H", f"unix://{engine.socket}", "--view", view], {**private, **_COMPILED}
 
 
-DNET = Client("dnet-tui", _dnet, lambda data: _CURSOR in data)
-EARLIER = [Client("baseline", partial(_dnet, argv=[BASELINE]), DNET.moved)] if BASELINE else []
+DNET = Client("dnet-tui", _dnet, lambda data: _CURSOR in data, late_key=b"G")
+EARLIER = [Client("baseline", partial(_dnet, argv=[BASELINE]), DNET.moved, late_key=b"G")] if BASELINE else []
 
 
 def lazydocker() -> Client | None:

@@ -17,6 +17,8 @@ from tests.bench.engine import BenchEngine
 from tests.bench.terminal import TerminalProgram, visible
 
 NAN = float("nan")
+#: What :func:`start` measures.
+START_ROWS = ("first output", "first list", "first response to a key", "first response to a key that needs the app")
 
 
 @dataclass(slots=True)
@@ -33,28 +35,41 @@ class Sample:
     """Bytes a second to the terminal."""
 
 
-def start(engine: BenchEngine, client: Client, rest: float = 0.0) -> tuple[float, float, float]:
-    """Returns the milliseconds from exec to the first output, the first list and the first handled key.
+def start(engine: BenchEngine, client: Client) -> tuple[float, float, float, float]:
+    """Returns the milliseconds from exec to the first output, the first list and the responses to two keys.
 
-    The program then keeps running for ``rest`` seconds.
+    The first key is down, which dnet-tui handles while it loads. The second is the client's ``late_key``.
     """
     with client.start(engine) as app:
         first = app.when(lambda data: bool(visible(data).strip()))
         shown = app.when(listed)
         time.sleep(0.02)  # let the frame finish
-        offset = app.written
-        app.send(b"\x1b[B")
-        moved = app.when(client.moved, offset=offset, timeout=5)
-        time.sleep(rest)
-        return ms(app.started, first), ms(app.started, shown), ms(app.started, moved)
+        moved = ready = _response(app, client, b"\x1b[B")
+        if client.late_key:
+            time.sleep(0.005)
+            ready = _response(app, client, client.late_key)
+        return ms(app.started, first), ms(app.started, shown), ms(app.started, moved), ms(app.started, ready)
 
 
-def starts(cases: Sequence[tuple[Client, int]], rounds: int) -> list[list[float]]:
-    """Returns the medians of :func:`start` for each case. Runs alternate, so that all see the same machine load."""
+def _response(app: TerminalProgram, client: Client, key: bytes) -> float | None:
+    offset = app.written
+    app.send(key)
+    return app.when(client.moved, offset=offset, timeout=5)
+
+
+def starts(cases: Sequence[tuple[Client, int]], rounds: int, limit: float = math.inf) -> list[list[float]]:
+    """Returns the medians of :func:`start` for each case. Runs alternate, so that all see the same machine load.
+
+    No further round starts after ``limit`` seconds.
+    """
+    deadline = time.monotonic() + limit
     with contextlib.ExitStack() as stack:
         engines = [stack.enter_context(BenchEngine(count)) for _, count in cases]
         runs: list[list[tuple[float, ...]]] = [[] for _ in cases]
-        for _ in range(1 + rounds):  # the first warms the page cache
+        for done in range(1 + rounds):  # the first warms the page cache
+            if done > 1 and time.monotonic() > deadline:
+                print(f"out of time: {done - 1} of {rounds} rounds")
+                break
             for (client, _), engine, results in zip(cases, engines, runs, strict=True):
                 results.append(start(engine, client))
                 time.sleep(0.5)  # let the engine finish pending requests

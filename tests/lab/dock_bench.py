@@ -141,7 +141,7 @@ def start_up(other: Path) -> None:
 
     roots = _ROOT, other.resolve()
     for root, times in zip(roots, measure.starts([(client(root), 1000) for root in roots], 15), strict=True):
-        steps = zip(("first output", "first list", "first key"), times, strict=True)
+        steps = zip(measure.START_ROWS, times, strict=True)
         _report((160, 48), f"start-up of {root.name}", *(f"{name} {ms:.0f} ms" for name, ms in steps))
 
 
