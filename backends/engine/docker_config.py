@@ -7,13 +7,12 @@ different engine than docker does.
 
 from __future__ import annotations
 
-import base64
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from pathlib import Path
-from types import NoneType
+from types import MappingProxyType, NoneType
+from typing import NamedTuple
 
 _TYPE_NAMES: dict[type, str] = {str: "a string", list: "a list", dict: "an object"}
 #: Characters allowed in a header name (RFC 9110, 5.6.2), and those forbidden in a value.
@@ -23,28 +22,30 @@ _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 _OWN = frozenset({"Host", "User-Agent", "Content-Length", "Transfer-Encoding", "Trailer"})
 
 
-@dataclass(frozen=True, slots=True)
-class DockerConfig:
+class DockerConfig(NamedTuple):
     """The settings from docker's ``config.json`` that dnet-tui uses. ``problem`` describes any errors in the file."""
 
     path: Path
     context: str = ""
     """The ``currentContext`` setting."""
-    headers: Mapping[str, str] = field(default_factory=dict)
+    headers: Mapping[str, str] = MappingProxyType({})
     """Extra HTTP headers for every Engine API request: ``DOCKER_CUSTOM_HEADERS`` if set, otherwise ``HttpHeaders``."""
-    auths: Mapping[str, Mapping[str, str]] = field(default_factory=dict, repr=False)
+    auths: Mapping[str, Mapping[str, str]] = MappingProxyType({})
     """Credentials by registry, with the keys ``username``, ``password`` and ``identitytoken``, or the key ``damaged``
     if they are unreadable.
     """
     store: str = ""
     """``credsStore``: the suffix of the credential helper's name."""
-    helpers: Mapping[str, str] = field(default_factory=dict)
+    helpers: Mapping[str, str] = MappingProxyType({})
     """``credHelpers``: the suffix of the credential helper's name, by registry."""
-    proxies: Mapping[str, str] = field(default_factory=dict, repr=False)
+    proxies: Mapping[str, str] = MappingProxyType({})
     """Variables from ``proxies.default`` that new containers receive, e.g. ``HTTP_PROXY``."""
     prune_filters: tuple[str, ...] = ()
     """``pruneFilters``: filters added to every ``docker … prune``, such as ``label!=keep``."""
     problem: str = ""
+
+    def __repr__(self) -> str:
+        return f"DockerConfig({self.path!r})"  # the rest has credentials
 
 
 def folder(env: Mapping[str, str], home: Path) -> Path:
@@ -139,6 +140,8 @@ def credentials(auth: str) -> dict[str, str]:
 
     Raises ``ValueError`` unless the value is ``user:password`` in base64.
     """
+    import base64
+
     unwrapped = auth.replace("\r", "").replace("\n", "")  # Go ignores the line breaks of base64(1)
     user, colon, password = base64.b64decode(unwrapped, validate=True).decode("utf-8", "replace").partition(":")
     if not user or not colon:

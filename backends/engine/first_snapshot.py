@@ -14,7 +14,8 @@ from backends.engine.prefetch import Prefetch
 from backends.engine.request_defaults import api_version
 from backends.engine.responses import decode_listing
 from backends.model import EMPTY, Kind, Link, LinkState, Snapshot
-from backends.model.wire import decode
+from backends.model.wire.engine import engine_info
+from backends.model.wire.swarm import swarm
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import (
     LOCAL_KINDS,
@@ -40,14 +41,14 @@ def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], ce
     now = time.time()
     try:
         api_version(responses.peek(VERSION))
-        info = decode.engine_info(responses.peek(INFO), responses.peek(VERSION))
+        info = engine_info(responses.peek(INFO), responses.peek(VERSION))
         if info.swarm.error:
             return None
         manager, node_id = info.swarm.control_available, info.swarm.node_id
         inputs: list[Input] = [
             LinkChanged(Link(endpoint=endpoint, state=LinkState.LIVE, since=now, fresh=now)),
             EngineInfoReceived(info, now),
-            SwarmReceived(decode.swarm(responses.peek(SWARM), certificate), now)
+            SwarmReceived(swarm(responses.peek(SWARM), certificate), now)
             if manager
             else ManagerProblem(why_no_manager(info)),
         ]

@@ -10,8 +10,9 @@ import json
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from pathlib import Path
+from types import MappingProxyType
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from backends.engine import docker_config
@@ -25,15 +26,17 @@ OLDEST_API = "1.24"
 HIGHEST_API = "1.55"
 
 
-@dataclass(frozen=True, slots=True)
-class RequestDefaults:
+class RequestDefaults(NamedTuple):
     """The URL path prefix and HTTP headers for every request to an engine.
 
     ``prefix`` is usually empty. For the address ``tcp://proxy:2375/engine/a``, it is ``/engine/a``.
     """
 
     prefix: str = ""
-    headers: Mapping[str, str] = field(default_factory=dict, repr=False)
+    headers: Mapping[str, str] = MappingProxyType({})
+
+    def __repr__(self) -> str:
+        return f"RequestDefaults({self.prefix!r})"  # a header may be a token
 
     def request(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None = None) -> bytes:
         """Returns a raw HTTP/1.1 request. Raises ``ValueError`` if the path or a header contains a line break."""

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
 from msgspec import Struct
 
 from backends.model import ClockOffset, Kind, Value
-from backends.model.wire import decode
+from backends.model.wire.container import containers
+from backends.model.wire.network import networks
+from backends.model.wire.node import nodes
+from backends.model.wire.service import services
 from backends.util.errors import (
     ApiError,
     BackendError,
@@ -48,23 +51,31 @@ def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
     )
 
 
-#: The decoder for each object type's list response. Its arguments are (body, node ID, current time).
-_LISTINGS: dict[Kind, Callable[[bytes, str, float], Sequence[Value]]] = {
-    Kind.NODE: lambda body, *_: decode.nodes(body),
-    Kind.SERVICE: lambda body, *_: decode.services(body),
-    Kind.TASK: lambda body, *_: decode.tasks(body),
-    Kind.CONTAINER: decode.containers,
-    Kind.NETWORK: lambda body, node_id, _: decode.networks(body, node_id),
-    Kind.VOLUME: lambda body, node_id, _: decode.volumes(body, node_id),
-    Kind.IMAGE: lambda body, node_id, _: decode.images(body, node_id),
-    Kind.CONFIG: lambda body, *_: decode.configs(body),
-    Kind.SECRET: lambda body, *_: decode.secrets(body),
-}
-
-
 def decode_listing(kind: Kind, body: bytes, node_id: str, now: float) -> Sequence[Value]:
     """Decodes the response to a list request, such as ``GET /services``. Raises ``BadResponse``."""
-    return _LISTINGS[kind](body, node_id, now)
+    match kind:
+        case Kind.NODE:
+            return nodes(body)
+        case Kind.SERVICE:
+            return services(body)
+        case Kind.CONTAINER:
+            return containers(body, node_id, now)
+        case Kind.NETWORK:
+            return networks(body, node_id)
+    from backends.model.wire import decode  # few first paints need the other decoders
+
+    match kind:
+        case Kind.TASK:
+            return decode.tasks(body)
+        case Kind.VOLUME:
+            return decode.volumes(body, node_id)
+        case Kind.IMAGE:
+            return decode.images(body, node_id)
+        case Kind.CONFIG:
+            return decode.configs(body)
+        case Kind.SECRET:
+            return decode.secrets(body)
+    raise KeyError(kind)
 
 
 def plain_json(body: bytes) -> Json:

@@ -8,6 +8,8 @@ from enum import StrEnum
 from types import MappingProxyType
 from typing import Any
 
+from msgspec import Struct
+
 from backends.model.base import Key, Kind, Value
 from backends.model.container import Container
 from backends.model.guard import GuardService
@@ -101,7 +103,7 @@ class Caches(dict[Callable[[], Any], Any]):
         return cache
 
 
-@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False, kw_only=True)
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False, repr=False, kw_only=True)
 class Snapshot:
     """The cluster's known state at one moment: all Docker objects, in one mapping by ID for each kind.
 
@@ -222,8 +224,7 @@ class Snapshot:
 EMPTY = Snapshot()
 
 
-@dataclass(frozen=True, slots=True)
-class Changes:
+class Changes(Struct, frozen=True):
     keys: frozenset[Key] = frozenset()
     """Objects that were added, changed or removed."""
     kinds: frozenset[Kind] = frozenset()

@@ -139,13 +139,13 @@ class Store:
         """
         new = [self._without_duplicates(i) if isinstance(i, EngineEvents) else i for i in inputs]
         batches = (i for i, kept in zip(inputs, new, strict=True) if kept is not i and isinstance(i, EngineEvents))
-        repeated = [replace(i, events=[e for e in i.events if e.scope == "swarm"]) for i in batches]
+        repeated = [structs.replace(i, events=[e for e in i.events if e.scope == "swarm"]) for i in batches]
         folded = fold(self.snapshot, new)
         if repeated:
             folded = structs.replace(folded, dirty=folded.dirty | fold(self.snapshot, repeated).dirty)
         added = self.events.add(folded.events)
         self.snapshot = folded.snapshot
-        changes = replace(folded.changes, events=added)
+        changes = structs.replace(folded.changes, events=added)
         if changes:
             self.notify(changes)
         return folded
@@ -199,7 +199,7 @@ class Store:
     def _without_duplicates(self, batch: EngineEvents) -> EngineEvents:
         is_known = self.events.has
         new = [e for e in batch.events if not is_known(e)]
-        return batch if len(new) == len(batch.events) else replace(batch, events=new)
+        return batch if len(new) == len(batch.events) else structs.replace(batch, events=new)
 
     def notify(self, changes: Changes) -> None:
         """Calls every listener with ``changes``.

@@ -76,7 +76,7 @@ async def stage(
     time = [NOW]
     rules = tuple(replace(rule, notify=("command",)) for rule in RULES) if command else RULES
     app = make_app(swarm("ready"), view=view, clock=lambda: time[0])
-    app.session_factory.alarms = AlarmSettings(command=command, rules=rules)  # type: ignore[misc]
+    app.session_factory.alarms = AlarmSettings(command=command, own_rules=rules)  # type: ignore[misc]
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
         app.workspace.parts.alarms.check()

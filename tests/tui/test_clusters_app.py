@@ -261,7 +261,7 @@ async def test_disk_load_and_health_alarms_fire_in_the_background(monkeypatch) -
 
 async def test_background_collects_nothing_for_rules_that_are_off() -> None:
     app = make_app(view="nodes", other_contexts=["prod-eu"])
-    app.session_factory.alarms = AlarmSettings(rules=tuple(replace(rule, off=("*",)) for rule in RULES))
+    app.session_factory.alarms = AlarmSettings(own_rules=tuple(replace(rule, off=("*",)) for rule in RULES))
     async with app.run_test() as pilot:
         s = TwoSwarms(app, pilot, None)
         await s.until(lambda: "prod-eu" in s.header and app.clusters.all[0].cluster.watched, "its interest")

@@ -16,7 +16,7 @@ from tests.unit.tui.terminal.test_screen_memory import cells_of
 
 MODULES = Path(__file__).with_name("first_paint_modules.txt")
 #: The program with a frozen clock and no timeouts. It waits for the file ``draw`` before its first paint, and for
-#: ``load`` after it.
+#: ``load`` after it. While the file ``hold`` exists, it does not import Textual's app.
 _PROGRAM = """
 import os, sys, time
 time.time = lambda now=time.time(): now
@@ -24,7 +24,7 @@ from backends.engine import prefetch
 from tui.app.start import startup
 from tui.app.cli import main
 prefetch.MAX_AGE = prefetch.FIRST_PAINT_TIMEOUT = startup._GRACE = 600.0
-folder, load, write = sys.argv[1], startup.Startup.load, startup.write
+folder, load, write, import_module = sys.argv[1], startup.Startup.load, startup.write, startup.import_module
 def until(name):
     while not os.path.exists(f"{folder}/{name}"):
         time.sleep(0.005)
@@ -34,9 +34,16 @@ def late_load(self):
 def noting_write(text):
     with open(f"{folder}/modules", "w") as file:
         print(*sorted(sys.modules), file=file)
-    write(text + "\\a")
-    until("load")
-startup.Startup.load, startup.write = late_load, noting_write
+    startup.write = write
+    write(text)
+def late_import(name):
+    if name == startup.IMPORT_STEPS[0]:
+        write("\\a")
+        until("load")
+    while name == "textual.app" and os.path.exists(f"{folder}/hold"):
+        time.sleep(0.005)
+    import_module(name)
+startup.Startup.load, startup.write, startup.import_module = late_load, noting_write, late_import
 sys.exit(main(sys.argv[2:]))
 """
 #: The feed lists nothing until the file ``list`` is there; keys wait for it for so many polls.
@@ -113,18 +120,8 @@ def test_first_paint_imports_only_the_listed_modules(tmp_path):
     # Every module delays the start: import it where it is used, or add it to the list for a reason.
     assert [name for name in loaded if name.startswith(("tui", "backends"))] == MODULES.read_text().split()
     packages = {name.partition(".")[0] for name in loaded if not name.startswith("_")} - sys.stdlib_module_names
-    assert packages - {"typing_extensions", "sitecustomize"} == {"backends", "tui", "msgspec", "rich"}
-    assert not {
-        "rich.console",
-        "rich.text",
-        "asyncio",
-        "logging",
-        "ssl",
-        "http",
-        "email",
-        "statistics",
-        "tempfile",
-    } & set(loaded)
+    assert packages - {"typing_extensions", "sitecustomize"} == {"backends", "tui", "msgspec"}
+    assert not {"asyncio", "logging", "ssl", "http", "email", "statistics", "tempfile", "tomllib"} & set(loaded)
 
 
 def test_first_paint_escapes_hostile_text(tmp_path):
@@ -141,6 +138,42 @@ def test_keys_typed_during_startup_are_replayed(tmp_path):
         (tmp_path / "load").touch()
         # THEN each key acts on the result of the previous one
         shows(program, "Scale edge_whoami")
+
+
+def cursor_row(data):
+    return next(row for row in screen(data).splitlines() if row.startswith("▌")).split()[1]
+
+
+@pytest.mark.parametrize(("reply", "keys"), [(b"", b"jjk"), (b"\x1b]11;rgb:0000/0000/0000\a", b"\x1b[B\x1bOB\x1b[A")])
+def test_cursor_moves_before_the_app_is_loaded(tmp_path, reply, keys):
+    with drawn(tmp_path, "quiet", "--view", "services", blind=reply) as program:
+        assert cursor_row(program.since(0)) == "traefik"
+        # WHEN the cursor keys are pressed while the app cannot load
+        program.send(keys)
+        (tmp_path / "hold").touch()
+        (tmp_path / "load").touch()
+        # THEN the cursor and the detail pane move
+        assert program.when(lambda data: cursor_row(data) == "whoami" and "─ edge_whoami" in screen(data))
+        # AND the app neither repeats nor forgets the move
+        program.send(b"s")
+        (tmp_path / "hold").unlink()
+        shows(program, "Scale edge_whoami")
+
+
+def test_cursor_key_behind_another_key_is_left_to_the_app(tmp_path):
+    with drawn(tmp_path, "quiet", "--view", "services") as program:
+        program.send(b"/jk")
+        (tmp_path / "load").touch()
+        shows(program, "Nothing matches /jk")
+
+
+def test_rebound_cursor_key_is_left_to_the_app(tmp_path, monkeypatch):
+    (config := tmp_path / "config.toml").write_text('[keys]\n"move.down" = ["down"]\n"service.scale" = ["j"]\n')
+    monkeypatch.setenv("DNET_TUI_CONFIG", str(config))
+    with drawn(tmp_path, "quiet", "--view", "services") as program:
+        program.send(b"j")
+        (tmp_path / "load").touch()
+        shows(program, "scale: edge_traefik is global")
 
 
 def test_action_key_before_the_first_paint_is_refused(tmp_path):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import re
-import tomllib
 import unicodedata
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields, replace
@@ -17,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Literal, get_args
 
 from msgspec import Struct
 
-from backends.state.alarms import RULES, Rule
 from backends.util import folders
 from tui.actions.keys.names import parse_key
 from tui.actions.keys.presets import PRESETS
@@ -46,6 +44,7 @@ Switch = Literal["auto", "yes", "no"]
 if TYPE_CHECKING:
     from backends.engine.contexts import EndpointSpec
     from backends.model.access.target import NodeMapping
+    from backends.state.alarms import Rule
     from tui.actions.keys.keymap import Keymap
     from tui.config.custom_commands import CustomCommand
 
@@ -116,7 +115,14 @@ class AlarmSettings(Struct, frozen=True, kw_only=True):
 
     command: tuple[str, ...] = ()
     """The program to run when an alarm fires, and its arguments."""
-    rules: tuple[Rule, ...] = RULES
+    own_rules: tuple[Rule, ...] = ()
+    """All rules with the user's changes; empty without an ``[alarms]`` table."""
+
+    @property
+    def rules(self) -> tuple[Rule, ...]:
+        from backends.state.alarms import RULES
+
+        return self.own_rules or RULES
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -277,10 +283,9 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
 def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[SettingsProblem, ...]]:
     """Loads a configuration file and applies the environment overrides. A missing file counts as empty."""
     problems: list[SettingsProblem] = []
-    text, table = "", dict[str, Any]()
+    text = ""
     try:
         text = path.read_text(encoding="utf-8-sig")  # drops a byte-order mark
-        table = tomllib.loads(text)
     except FileNotFoundError, NotADirectoryError:
         if broken := next((part for part in (path, *path.parents) if part.is_symlink() and not part.exists()), None):
             text = f"Symlink to a {'file' if broken == path else 'directory'} that does not exist."
@@ -297,6 +302,23 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
         problems.append(SettingsProblem(_format_position(path, line), "Invalid UTF-8; save the file as UTF-8.", True))
+    reader = _SettingsReader()
+    config = reader.config(_parse(path, text, problems) if text else {})
+    for fault in reader.faults:
+        where = f"{_format_position(path, _line_of(text, fault.at))}: {'.'.join(fault.at)}"
+        problems.append(SettingsProblem(where, fault.text, fault.guard))
+    config = _with_environment(config, environ, problems)
+    unsafe = next((problem for problem in problems if problem.guard), None)
+    reason = f"Changes are refused because of {unsafe}" if unsafe else ""
+    return replace(config, readonly_reason=reason), tuple(problems)
+
+
+def _parse(path: Path, text: str, problems: list[SettingsProblem]) -> dict[str, Any]:
+    """Returns the TOML table in ``text``. If it is invalid, adds to ``problems`` and returns an empty one."""
+    import tomllib
+
+    try:
+        return tomllib.loads(text)
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         match = re.fullmatch(r"(.*?) \(at (?:line (\d+), column \d+|end of document)\)", str(error), re.DOTALL)
         line = int(match[2] or text.count("\n") + 1) if match else 0
@@ -305,15 +327,7 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         problems.append(
             SettingsProblem(_format_position(path, line), f"Invalid TOML: {cause}. The whole file is ignored.", True)
         )
-    reader = _SettingsReader()
-    config = reader.config(table)
-    for fault in reader.faults:
-        where = f"{_format_position(path, _line_of(text, fault.at))}: {'.'.join(fault.at)}"
-        problems.append(SettingsProblem(where, fault.text, fault.guard))
-    config = _with_environment(config, environ, problems)
-    unsafe = next((problem for problem in problems if problem.guard), None)
-    reason = f"Changes are refused because of {unsafe}" if unsafe else ""
-    return replace(config, readonly_reason=reason), tuple(problems)
+        return {}
 
 
 def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
@@ -345,6 +359,8 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
     The line must be searched for, because ``tomllib`` does not report positions.
     """
+    import tomllib
+
     lines, start = text.split("\n"), 0
     for number, row in enumerate(lines, 1):
         start = number if at[-1] in row else start
@@ -458,6 +474,8 @@ class _SettingsReader:
         return CustomCommand(name=at[-1], **read)
 
     def _alarms(self, value: Any, at: _SettingPath) -> AlarmSettings:
+        from backends.state.alarms import RULES
+
         read = self._read(_table(value, "[alarms]"), at, {**ALARM_SETTINGS, **{rule.id: self._rule for rule in RULES}})
         command = read.pop("command", ())
         for name, changes in read.items():
@@ -471,12 +489,15 @@ class _SettingsReader:
             if "command" in changes.get("notify", ()) and not command:
                 changes.pop("notify")
                 self._add_fault((*at, name, spelling), 'Requires a program in [alarms]: command = ["~/bin/page.sh"].')
-        return AlarmSettings(command=command, rules=tuple(replace(rule, **read.get(rule.id, {})) for rule in RULES))
+        rules = tuple(replace(rule, **read.get(rule.id, {})) for rule in RULES)
+        return AlarmSettings(command=command, own_rules=rules)
 
     def _record(self, value: Any, at: _SettingPath) -> RecordSettings:
         return RecordSettings(**self._read(_table(value, "[record]"), at, declared(RecordSettings)))
 
     def _rule(self, value: Any, at: _SettingPath) -> dict[str, Any]:
+        from backends.state.alarms import RULES
+
         known = dict(RULE_SETTINGS)
         if not any(rule.id == at[-1] and rule.check for rule in RULES):  # it fires on a single event
             del known["for"]

@@ -9,7 +9,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from backends.state import alarms
 from tui.actions.keys.names import parse_key
 from tui.text.spelling import nearest
 
@@ -133,6 +132,8 @@ def _size(value: Any) -> int:
 
 
 def _channels(value: Any) -> tuple[str, ...]:
+    from backends.state import alarms
+
     invalid = next((one for one in value if one not in alarms.CHANNELS), None) if isinstance(value, list) else value
     if invalid is not None:
         raise _unexpected(f"a list of {_quoted(alarms.CHANNELS)}", invalid)

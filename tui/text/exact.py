@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import unicodedata
 
-from rich.cells import get_character_cell_size
-
 from tui.text.fit import fit, width
 from tui.text.span import Line, Span
 from tui.text.symbols import ASCII
@@ -23,7 +21,7 @@ class _AsciiTable(dict[int, str]):
         else:
             base = unicodedata.normalize("NFKD", char)[0]
             plain = base if base.isascii() and base.isprintable() else "?"
-            plain = (plain + "?")[: get_character_cell_size(char)]
+            plain = (plain + "?")[: width(char)]
         self[code] = plain
         return plain
 

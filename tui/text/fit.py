@@ -5,14 +5,12 @@ Untrusted text must go through ``clean``, which replaces control characters with
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from functools import lru_cache
 from itertools import accumulate, pairwise
 from typing import overload
 
-from rich.cells import cell_len, chop_cells, get_character_cell_size
-
+from backends.util.lazy_pattern import lazy_pattern
 from tui.text.clean import clean, clean_lines, is_simple
 from tui.text.span import Align, Line, Span, Truncation
 
@@ -23,7 +21,11 @@ def width(text: str) -> int:
     """Returns the width of ``text`` in terminal cells. Call ``clean()`` on the text first to replace control
     characters.
     """
-    return len(text) if text.isascii() else cell_len(text)
+    if text.isascii() or is_simple(text):
+        return len(text)
+    from rich.cells import cell_len  # like all of Rich, not needed by most first paints
+
+    return cell_len(text)
 
 
 def line_width(row: Iterable[Span]) -> int:
@@ -34,8 +36,10 @@ def line_width(row: Iterable[Span]) -> int:
 
 def head(text: str, cells: int) -> str:
     """Returns the longest prefix of ``text`` that fits in ``cells``. ``text`` must have no control characters."""
-    if text.isascii() or cells <= 0:
+    if text.isascii() or cells <= 0 or is_simple(text):
         return text[: max(cells, 0)]
+    from rich.cells import get_character_cell_size
+
     used = 0
     for index, char in enumerate(text):
         used += get_character_cell_size(char)
@@ -51,8 +55,10 @@ def tail(text: str, cells: int) -> str:
     """
     if cells <= 0:
         return ""
-    if text.isascii():
+    if text.isascii() or is_simple(text):
         return text[-cells:]
+    from rich.cells import get_character_cell_size
+
     used = 0
     for index in range(len(text) - 1, -1, -1):
         used += get_character_cell_size(text[index])
@@ -212,8 +218,8 @@ def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
 
 
 #: The space between a number and its unit, where a row must not end.
-_TIME = re.compile(r"\d{4}-\d\d-\d\dT")
-_UNIT = re.compile(r"(?<=\d) (?:%|(?:m?s|min|[hd]|[kKMGT]?i?B)\b)")
+_TIME = lazy_pattern(r"\d{4}-\d\d-\d\dT")
+_UNIT = lazy_pattern(r"(?<=\d) (?:%|(?:m?s|min|[hd]|[kKMGT]?i?B)\b)")
 
 
 def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
@@ -270,6 +276,8 @@ def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
         elif part.isascii() or " " in part:
             rows.extend([part[start:end] for start, end in _breaks(part, cells, cells)])
         else:
+            from rich.cells import chop_cells
+
             rows.extend(chop_cells(part, max(cells, 2)))
     if limit and len(rows) > limit:
         last = rows[limit - 1]
@@ -287,6 +295,8 @@ def wrapped(text: str, cells: int, style: str = "", *, limit: int = 0) -> list[L
 
 def chop_line(row: Line, cells: int) -> list[Line]:
     """Splits a clean line every ``cells`` columns. Unlike ``wrap_line``, it keeps all spaces, such as a cursor."""
+    from rich.cells import chop_cells
+
     ends = accumulate(map(len, chop_cells("".join(text for text, _ in row), max(cells, 1))), initial=0)
     return [_slice(row, start, end) for start, end in pairwise(ends)]
 

@@ -8,20 +8,21 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate, count, groupby, pairwise
 
+from backends.util.lazy_pattern import lazy_pattern
 from backends.util.sequences import common_prefix_length
 from tui.text.clean import clean
 from tui.text.fit import ELLIPSIS, cut_text, fit, head, width
 from tui.text.span import Line, plain
 
 #: A task's ID after its slot, or a digest after a tag. The groups are the text to keep.
-_RANDOM = re.compile(r"(\.\w+)\.[a-z0-9]{25}\b|(\.\d+)\.(?!\d+\b)[a-z0-9]{4,12}(?!\S)|(:[\w.-]+)@sha256:\w+")
+_RANDOM = lazy_pattern(r"(\.\w+)\.[a-z0-9]{25}\b|(\.\d+)\.(?!\d+\b)[a-z0-9]{4,12}(?!\S)|(:[\w.-]+)@sha256:\w+")
 #: These split a name into an owner (path or stack), a base (repository or service) and an instance (tag or slot).
-_IMAGE = re.compile(r"(.*/(?=.)|)([^:@]*)(.*)")
-_OBJECT = re.compile(r"([^_]+_(?=.)|)(.*?)((?:[.:]\d.*|[-_]\d+)?[,;]?)")
-_HOST = re.compile(r"[a-zA-Z][^._/:]*(\.[^._/:]+)*\.[a-z]{2,}")
-_LIST = re.compile(r"(\S+(?:, \S+)*)(?: and (?:(\d{1,9}) more|(\S+)))?")
-_WORD = re.compile(r"[^\W_]+")
-_ORDINARY = re.compile(r"\W*[a-zA-Z']{1,14}\W*")
+_IMAGE = lazy_pattern(r"(.*/(?=.)|)([^:@]*)(.*)")
+_OBJECT = lazy_pattern(r"([^_]+_(?=.)|)(.*?)((?:[.:]\d.*|[-_]\d+)?[,;]?)")
+_HOST = lazy_pattern(r"[a-zA-Z][^._/:]*(\.[^._/:]+)*\.[a-z]{2,}")
+_LIST = lazy_pattern(r"(\S+(?:, \S+)*)(?: and (?:(\d{1,9}) more|(\S+)))?")
+_WORD = lazy_pattern(r"[^\W_]+")
+_ORDINARY = lazy_pattern(r"\W*[a-zA-Z']{1,14}\W*")
 #: Cells in which a part of a name is still recognizable, as in ``…prod…_``.
 _LEGIBLE = 7
 

@@ -1,11 +1,9 @@
 """Types shared by the decoders of Engine API responses."""
 
-from __future__ import annotations
-
 from backends.model.wire.lenient import Wire
 
 
-class Version(Wire):
+class VersionWire(Wire):
     """The Engine API's ``Version`` counter of a swarm object. An update request must send its current value."""
 
     Index: int = 0

@@ -1,7 +1,5 @@
 """Decodes the container list of the Engine API (``GET /containers/json``)."""
 
-from __future__ import annotations
-
 import re
 from functools import cache, lru_cache
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Decodes a container's inspect response (``GET /containers/ID/json``)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from backends.model import ContainerDetail, HealthProbe

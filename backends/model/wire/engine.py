@@ -1,7 +1,5 @@
 """Decodes a Docker engine's responses to ``GET /info`` and ``GET /version``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from backends.model import EngineInfo, SwarmMembership

@@ -1,7 +1,5 @@
 """Decodes Docker events (``GET /events``), which arrive as one JSON object per line."""
 
-from __future__ import annotations
-
 from sys import intern
 
 from backends.model import Event

@@ -4,7 +4,8 @@ Valid responses take a fast path; others are repaired first. If a field is inval
 item of a list is invalid, only that item is dropped.
 
 The structs use the Engine API's field names. Every list and map field allows ``None``, because Go writes nil slices and
-maps as ``null``.
+maps as ``null``. Their modules do not import ``annotations`` from ``__future__``: msgspec would have to compile each
+field's type during start-up.
 """
 
 from __future__ import annotations

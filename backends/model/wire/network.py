@@ -1,7 +1,5 @@
 """Decodes networks from the Engine API: ``GET /networks`` and ``GET /networks/ID?verbose=true``."""
 
-from __future__ import annotations
-
 from backends.model import Endpoint, Ipam, IpamConfig, Network, Peer
 from backends.model.wire import rfc3339
 from backends.model.wire.lenient import ListDecoder, ObjectDecoder, StrMap, Wire

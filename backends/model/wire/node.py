@@ -1,10 +1,8 @@
 """Decodes the swarm's nodes from the Engine API (``GET /nodes``)."""
 
-from __future__ import annotations
-
 from backends.model import ManagerStatus, Node, Plugin
 from backends.model.wire import rfc3339
-from backends.model.wire.common import Version
+from backends.model.wire.common import VersionWire
 from backends.model.wire.lenient import ListDecoder, StrMap, Wire
 from backends.model.wire.service_json import LimitsWire, PlatformWire, generic
 
@@ -47,7 +45,7 @@ class _ManagerWire(Wire):
 
 class _NodeWire(Wire):
     ID: str = ""
-    Version: Version | None = None
+    Version: VersionWire | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: _NodeSpecWire | None = None

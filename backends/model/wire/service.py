@@ -25,7 +25,7 @@ from backends.model.wire.service_json import generic
 _SERVICES = ListDecoder(api.ServiceWire)
 
 
-def image_of(task: api.TaskTemplate | None) -> str:
+def image_of(task: api.TaskTemplateWire | None) -> str:
     """Returns the image of a task, or the remote plugin reference for a plugin service."""
     if task is None:
         return ""
@@ -116,7 +116,7 @@ def _mount(mount: api.MountWire) -> MountSpec:
     )
 
 
-def _driver_options(task: api.TaskTemplate, container: api.ContainerSpec) -> tuple[str, ...]:
+def _driver_options(task: api.TaskTemplateWire, container: api.ContainerSpecWire) -> tuple[str, ...]:
     drivers = [task.LogDriver, *(m.VolumeOptions.DriverConfig for m in container.Mounts or () if m.VolumeOptions)]
     return tuple(f"{name}={value}" for driver in drivers if driver for name, value in (driver.Options or {}).items())
 
@@ -145,8 +145,8 @@ def _update(status: api.UpdateStatusWire | None) -> UpdateStatus | None:
 
 
 def _settings(spec: api.ServiceSpec) -> dict[str, object]:
-    task = spec.TaskTemplate or api.TaskTemplate()
-    box = task.ContainerSpec or api.ContainerSpec()
+    task = spec.TaskTemplate or api.TaskTemplateWire()
+    box = task.ContainerSpec or api.ContainerSpecWire()
     return {
         "environment": sorted(box.Env or ()),
         "command": (box.Command, box.Args),
@@ -164,8 +164,8 @@ def _settings(spec: api.ServiceSpec) -> dict[str, object]:
 
 def _service(s: api.ServiceWire) -> Service:
     spec = s.Spec or api.ServiceSpec()
-    task = spec.TaskTemplate or api.TaskTemplate()
-    container = task.ContainerSpec or api.ContainerSpec()
+    task = spec.TaskTemplate or api.TaskTemplateWire()
+    container = task.ContainerSpec or api.ContainerSpecWire()
     placement = task.Placement or api.PlacementWire()
     endpoint = s.Endpoint or api.EndpointWire()
     endpoint_spec = spec.EndpointSpec or endpoint.Spec or api.EndpointSpecWire()

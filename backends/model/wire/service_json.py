@@ -1,10 +1,8 @@
 """Structs that mirror the Engine API's service objects, with the API's field names."""
 
-from __future__ import annotations
-
 from typing import Any
 
-from backends.model.wire.common import NameOnly, Version
+from backends.model.wire.common import NameOnly, VersionWire
 from backends.model.wire.lenient import StrList, StrMap, Wire
 
 
@@ -55,7 +53,7 @@ class HealthcheckWire(Wire):
     StartPeriod: int = 0
 
 
-class ContainerSpec(Wire):
+class ContainerSpecWire(Wire):
     Image: str = ""
     Labels: StrMap = None
     Command: StrList = None
@@ -167,8 +165,8 @@ class NetworkTargetWire(Wire):
     Aliases: StrList = None
 
 
-class TaskTemplate(Wire):
-    ContainerSpec: ContainerSpec | None = None
+class TaskTemplateWire(Wire):
+    ContainerSpec: ContainerSpecWire | None = None
     PluginSpec: PluginSpecWire | None = None
     Resources: ResourcesWire | None = None
     RestartPolicy: RestartPolicyWire | None = None
@@ -225,7 +223,7 @@ class ServiceSpec(Wire):
 
     Name: str = ""
     Labels: StrMap = None
-    TaskTemplate: TaskTemplate | None = None
+    TaskTemplate: TaskTemplateWire | None = None
     Mode: ModeWire | None = None
     UpdateConfig: RolloutWire | None = None
     RollbackConfig: RolloutWire | None = None
@@ -264,14 +262,14 @@ class ServiceStatusWire(Wire):
 
 
 class JobStatusWire(Wire):
-    JobIteration: Version | None = None
+    JobIteration: VersionWire | None = None
 
 
 class ServiceWire(Wire):
     """One service in the response of ``GET /services``."""
 
     ID: str = ""
-    Version: Version | None = None
+    Version: VersionWire | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: ServiceSpec | None = None

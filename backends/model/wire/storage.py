@@ -1,14 +1,12 @@
 """Decodes volumes, images, configs and secrets from the Engine API."""
 
-from __future__ import annotations
-
 import base64
 from typing import TYPE_CHECKING
 
 from backends.model import Config, Image, Secret, Volume
 from backends.model.relay import HELPER
 from backends.model.wire import rfc3339
-from backends.model.wire.common import NameOnly, Version
+from backends.model.wire.common import NameOnly, VersionWire
 from backends.model.wire.lenient import ListDecoder, ObjectDecoder, StrList, StrMap, Wire
 
 if TYPE_CHECKING:
@@ -54,7 +52,7 @@ class _StoredSpecWire(Wire):
 
 class _StoredWire(Wire):
     ID: str = ""
-    Version: Version | None = None
+    Version: VersionWire | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: _StoredSpecWire | None = None

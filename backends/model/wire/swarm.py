@@ -1,12 +1,10 @@
 """Decodes the swarm's settings from the Engine API (``GET /swarm``)."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from backends.model import Swarm
 from backends.model.wire import rfc3339
-from backends.model.wire.common import Version, seconds
+from backends.model.wire.common import VersionWire, seconds
 from backends.model.wire.lenient import ObjectDecoder, StrList, Wire
 
 
@@ -39,7 +37,7 @@ class _TLSWire(Wire):
 
 class _SwarmWire(Wire):
     ID: str = ""
-    Version: Version | None = None
+    Version: VersionWire | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: _SwarmSpecWire | None = None

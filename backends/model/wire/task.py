@@ -1,7 +1,5 @@
 """Decodes swarm tasks from the Engine API (``GET /tasks``)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable
@@ -15,7 +13,7 @@ from backends.model.guard import GUARD_SERVICE_LABEL
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.model.wire import rfc3339
-from backends.model.wire.common import NameOnly, Version
+from backends.model.wire.common import NameOnly, VersionWire
 from backends.model.wire.lenient import ListDecoder, StrList, StrMap, Wire
 from backends.model.wire.service import resources
 from backends.model.wire.service_json import PluginSpecWire, ResourcesWire
@@ -89,8 +87,8 @@ class _AttachmentWire(Wire):
 
 class _TaskWire(Wire):
     ID: str = ""
-    JobIteration: Version | None = None
-    Version: Version | None = None
+    JobIteration: VersionWire | None = None
+    Version: VersionWire | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Labels: StrMap = None

@@ -14,7 +14,6 @@ from msgspec.structs import replace
 from backends.model import Changes, ClockOffset, EngineInfo, Event, EventSource, Key, Kind, Network, Snapshot
 from backends.model.relay import is_relay
 from backends.state.fold.draft import SnapshotDraft
-from backends.state.fold.events import fold_events
 from backends.state.fold.inputs import (
     LOCAL_KINDS,
     SWARM_KINDS,
@@ -69,6 +68,8 @@ def fold(snapshot: Snapshot, inputs: Sequence[Input]) -> FoldResult:
 def _fold(draft: SnapshotDraft, item: Input) -> None:
     match item:
         case EngineEvents():
+            from backends.state.fold.events import fold_events  # the first paint has no events
+
             fold_events(draft, item.events, replay=item.replay)
         case Listing():
             fold_listing(draft, item)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
 from msgspec import Struct
@@ -66,8 +65,7 @@ class Listing(Struct, frozen=True):
         return self.scope is None
 
 
-@dataclass(frozen=True, slots=True)
-class EngineEvents:
+class EngineEvents(Struct, frozen=True):
     """Events from an engine's stream, in order of arrival."""
 
     events: Sequence[Event]

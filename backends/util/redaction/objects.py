@@ -13,6 +13,7 @@ from typing import Any, cast
 
 from msgspec import Struct, structs
 
+from backends.util.lazy_pattern import lazy_pattern
 from backends.util.redaction.patterns import HIDDEN, redacted_arguments, redacted_text, redacted_value
 from backends.util.redaction.values import NO_SECRETS, Sample, SecretValues
 
@@ -30,7 +31,7 @@ _FREE_TEXT = _COMMANDS | _NAMED | _TEXTS | _MESSAGES | {"Action"}
 #: Fields of the model that hold further structs with free text.
 _NESTED = frozenset({"Healthcheck", "HealthLog", "Update"})
 #: Matches ``FIELD NAME=`` for the entries in which Docker itself puts a name, an ID or a state.
-_DOCKER_ENTRY = re.compile(
+_DOCKER_ENTRY = lazy_pattern(
     r"(?:\w+ com\.docker\.(?:stack\.(?:namespace|image)|swarm\.(?:node|service|task)\.(?:id|name)"
     r"|compose\.(?:project[\w.]*|service|network|volume|image|version|config-hash|depends_on))"
     r"|Config (?:Image|StopSignal)"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from backends.util.redaction.lazy import lazy_pattern
+from backends.util.lazy_pattern import lazy_pattern
 from backends.util.redaction.patterns import is_secret_name
 
 #: Values that would match by chance: short ones, numbers, durations, paths, variables, switches and product names.

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from backends.util.redaction.lazy import lazy_pattern
+from backends.util.lazy_pattern import lazy_pattern
 
 #: Replaces a secret.
 HIDDEN = "***"

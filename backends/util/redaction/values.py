@@ -11,19 +11,20 @@ from zlib import crc32
 
 import msgspec
 
+from backends.util.lazy_pattern import lazy_pattern
 from backends.util.redaction.ordinary import COMMON, FIXED_MESSAGE, is_docker_word, is_setting
 from backends.util.redaction.patterns import HIDDEN, is_secret_name, redacted_text
 
 #: The label in which a deploy lists the fingerprints of secrets. Its name makes its own value a secret.
 FINGERPRINTS_LABEL = "dnet-tui.secret-fingerprints"
 MAX_FINGERPRINTS = 32
-_FINGERPRINT = re.compile(r"\bv1:([1-9]\d{0,6}):[0-9a-f]{8}\b")
+_FINGERPRINT = lazy_pattern(r"\bv1:([1-9]\d{0,6}):[0-9a-f]{8}\b")
 #: How many characters at the start of a secret go into its fingerprint.
 _FINGERPRINTED = 64
 #: A shorter secret of only letters or only digits is hidden only as a whole word.
 _MIN_WITHIN_WORD = 6
 #: The variable or long option whose value follows.
-_NAME_BEFORE = re.compile(r"""(?<![\w.-])(?:([\w.-]++)=|(--[\w.-]++) )["']?\Z""")
+_NAME_BEFORE = lazy_pattern(r"""(?<![\w.-])(?:([\w.-]++)=|(--[\w.-]++) )["']?\Z""")
 #: Joins the arguments of a command, none of which can contain it.
 _NEXT = "\0"
 _GAP = r"""[\s\0'"]++"""

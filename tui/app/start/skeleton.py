@@ -10,7 +10,7 @@ import os
 import time
 
 from backends.util import folders
-from tui.text.look.colors import ANSI, ANSI_LIGHT, THEMED
+from tui.text.look.colors import ANSI, ANSI_LIGHT, THEMED, sgr_color
 from tui.text.look.detection import asks_for_background, color_depth, is_dark, requested_color, wants_ascii
 from tui.views import tabs
 from tui.views.catalog import VIEWS
@@ -251,8 +251,6 @@ class _SgrStyler:
         """
         if self.depth == "16":
             number = (ANSI_LIGHT if self.light else ANSI).get(token)
-            return "" if number is None else str(base + number % 8 + (60 if number >= 8 else 0))
+            return "" if number is None else sgr_color(number, base)
         rgb, index = THEMED[token][self.light]
-        if self.depth == "256":
-            return f"{base + 8};5;{index}"
-        return f"{base + 8};2;{';'.join(map(str, bytes.fromhex(rgb[1:])))}"
+        return sgr_color(index if self.depth == "256" else rgb, base)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from dataclasses import replace
 from importlib import import_module
 
 from backends.engine.contexts import EndpointSpec
@@ -11,7 +12,8 @@ from backends.engine.first_snapshot import first_snapshot
 from backends.engine.prefetch import Prefetch
 from backends.model import Kind, Snapshot
 from backends.state.projects import is_standalone
-from tui.app.start.first_paint import render_first_paint
+from tui.app.start.first_paint import FirstPaint
+from tui.app.start.moves import MOVE_KEYS, moves_in, unchanged_keys
 from tui.app.start.settings import banner_of, choose_theme
 from tui.app.start.skeleton import Skeleton, terminal_size, write
 from tui.config.first_requests import FirstRequests, first_kinds
@@ -67,6 +69,9 @@ class Startup:
 
         It is only logged, because the app reports failed requests for Docker objects itself.
         """
+        self._paint: FirstPaint | None = None
+        self._has_detail = False
+        self._move_keys = set(MOVE_KEYS)
 
     def load(self) -> None:
         """Imports the app's modules one at a time. Between two imports, draws the first screen if Docker has responded
@@ -76,14 +81,34 @@ class Startup:
         due = self.requests if page_id(self.start) in ("list", "overview") else None
         due = None if self._options.at else due  # the live state is not what the user asked for
         for module in IMPORT_STEPS:
-            if due is not None and due[1].wait_all(_GRACE if module == IMPORT_STEPS[0] else 0.0):
-                try:
-                    self._show(*due)
-                except Exception as error:
-                    self.error = error
-                due = None
-            self._read_input()
+            try:
+                if due is not None and due[1].wait_all(_GRACE if module == IMPORT_STEPS[0] else 0.0):
+                    responses, due = due, None
+                    self._show(*responses)
+                self._read_input()
+                self._update()
+            except Exception as error:
+                self.error, self._paint = error, None
             import_module(module)
+        self._paint = None
+
+    def _update(self) -> None:
+        """Adds the detail pane to the first paint, and moves its cursor until a key arrives that needs the app."""
+        if self._paint is None or terminal_size() != self.size:
+            return
+        has_moved = False
+        for text in () if self.typed_blind else list(self.keyboard.buffered):
+            if moves := moves_in(text, self._move_keys):
+                self.keyboard.buffered.remove(text)
+                for by in moves:
+                    self._paint.move(by)
+                self.start, has_moved = replace(self.start, cursor=self._paint.cursor), True
+            elif not _is_reply(text):
+                break
+        if has_moved or not self._has_detail:
+            self._has_detail = True
+            self.memory.add_frame(self._paint.render(palette(self.choice), with_detail=True))
+            write(self.memory.changes())
 
     def _read_input(self) -> bool:
         """Buffers the terminal's input, and follows its reply about the background. Returns whether keys were typed."""
@@ -104,18 +129,28 @@ class Startup:
             return
         if self.scope and self.scope not in snapshot.stacks:
             return  # the app checks the name
+        spec = table_of(location, columns=config.columns, plain=is_standalone(snapshot))
         keys = {}
         if config.keys or config.commands or config.keymap != Settings().keymap:
             from tui.actions.keys.remapped import remapped
 
-            keys = remapped(keymap_of(config)[0])
+            keymap = keymap_of(config)[0]
+            keys = remapped(keymap)
+            self._move_keys = unchanged_keys(keymap, location.view, spec.kind)
         ctx = RenderContext(
             snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh, stack_scope=self.scope
         )
-        spec = table_of(location, columns=config.columns, plain=is_standalone(snapshot))
         banner = banner_of(engine, config, self._options)
+        self._paint = FirstPaint(spec, location, ctx, banner, self.size)
         self._read_input()
-        self.memory.add_frame(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)
+        # The list does not wait for the detail pane, whose redaction has to compile its patterns.
+        self.memory.add_frame(self._paint.render(palette(self.choice), with_detail=False), height)
         frame = self.memory.changes()
         self.snapshot, self.typed_blind = snapshot, self._read_input()
         write(frame)
+
+
+def _is_reply(text: str) -> bool:
+    """Whether terminal input is nothing but the reply about the background."""
+    replies = BackgroundReplies()
+    return not replies.feed(text) and replies.dark is not None and not replies.holds_key

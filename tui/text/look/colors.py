@@ -62,6 +62,21 @@ ANSI = {
 ANSI_LIGHT = ANSI | {"accent": 4, "onaccent": 15, "warn": 5, "chg": 4, "err": 1, "r1": 4, "r2": 1, "r5": 8, "r6": 0}
 
 
+#: A colour as ``#rrggbb``, as an index into the terminal's palette, or ``None`` for the terminal's default.
+Shade = str | int | None
+
+
+def sgr_color(shade: Shade, base: int) -> str:
+    """Returns a colour's ANSI (SGR) parameters. ``base`` is 30 for the foreground, and 40 for the background."""
+    if shade is None:
+        return str(base + 9)
+    if isinstance(shade, str):
+        return f"{base + 8};2;{';'.join(map(str, bytes.fromhex(shade[1:])))}"
+    if shade >= 16:
+        return f"{base + 8};5;{shade}"
+    return str(base + shade if shade < 8 else base + 60 + shade - 8)
+
+
 def rgb_of_index(index: int) -> tuple[int, int, int]:
     """Returns an RGB colour that Rich converts to the given index (16 to 255) of the 256-colour palette.
 

@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, MutableMapping
 from enum import StrEnum
 from functools import lru_cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
-from rich.color import Color, ColorSystem
-from rich.style import Style
 
-from tui.text.look.colors import ANSI, ANSI_LIGHT, THEMED, rgb_of_index
+from tui.text.look.colors import ANSI, ANSI_LIGHT, THEMED, Shade, rgb_of_index, sgr_color
 from tui.text.look.detection import DEPTHS, color_depth, is_dark
 from tui.text.span import ATTRIBUTES, TOKENS, Span
+
+if TYPE_CHECKING:
+    from rich.color import Color
+    from rich.style import Style
 
 
 class Depth(StrEnum):
@@ -77,38 +79,42 @@ _BACK_MONO: Final = _BACK16 | dict.fromkeys(
 )
 _FORE_MONO: Final = {"err": "bold", "faint": "dim", "line": "dim"}
 _FORE16: Final = {"muted": "dim", "off": "dim"}
-_SYSTEMS: Final = {Depth.TRUE: ColorSystem.TRUECOLOR, Depth.C256: ColorSystem.EIGHT_BIT}
+#: SGR parameters, in the order in which Rich writes them.
+_SGR_ATTRIBUTES: Final = {"bold": "1", "dim": "2", "italic": "3", "underline": "4", "reverse": "7", "strike": "9"}
 _CURSOR: Final = ("sel", "selx")
 
 
 class Palette:
     """Converts style names, such as ``err bold``, to Rich colours and styles for one :class:`ColorMode`.
 
-    See :mod:`tui.text.span` for the style syntax.
+    See :mod:`tui.text.span` for the style syntax. :meth:`escaped` needs no import of Rich, for the first paint.
     """
 
     def __init__(self, choice: ColorMode) -> None:
         self.choice = choice
         self._styles: dict[str, Style] = {}
+        self._codes: dict[str, str] = {}
 
     def color(self, token: str) -> Color:
         """Returns the theme's colour for a name such as ``accent``.
 
         Returns the terminal's default colour if the theme has no such colour at the terminal's colour depth.
         """
+        return _rich_color(self._shade(token))
+
+    def _shade(self, token: str) -> Shade:
         if token not in TOKENS:
             raise KeyError(token)
         rgb, index = THEMED[token][not self.choice.dark]
         match self.choice.depth:
             case Depth.TRUE:
-                return Color.parse(rgb)
+                return rgb
             case Depth.C256:
-                return Color.from_rgb(*rgb_of_index(index))
+                return index
             case Depth.C16:
-                numbers = ANSI if self.choice.dark else ANSI_LIGHT
-                return Color.from_ansi(numbers[token]) if token in numbers else Color.default()
+                return (ANSI if self.choice.dark else ANSI_LIGHT).get(token)
             case Depth.MONO:
-                return Color.default()
+                return None
 
     def resolve(self, style: str) -> Style:
         """Returns the Rich style for a string of theme colours and attributes, such as ``"err bold on_sel"``.
@@ -119,15 +125,27 @@ class Palette:
         """
         resolved = self._styles.get(style)
         if resolved is None:
-            resolved = self._styles[style] = self._parse(style)
+            from rich.style import Style
+
+            attributes, shades = self._parse(style)
+            resolved = Style.parse(" ".join(sorted(attributes))) + Style.from_color(*map(_rich_color, shades))
+            self._styles[style] = resolved
         return resolved
 
     def escaped(self, spans: Iterable[Span]) -> str:
         """Renders (text, style) spans as a string with ANSI escape codes. The text must already be sanitized."""
-        system = _SYSTEMS.get(self.choice.depth, ColorSystem.STANDARD)
-        return "".join([self.resolve(style).render(text, color_system=system) for text, style in spans])
+        return "".join([self._wrapped(text, style) for text, style in spans if text])
 
-    def _parse(self, style: str) -> Style:
+    def _wrapped(self, text: str, style: str) -> str:
+        codes = self._codes.get(style)
+        if codes is None:
+            attributes, shades = self._parse(style)
+            parameters = [code for name, code in _SGR_ATTRIBUTES.items() if name in attributes]
+            codes = self._codes[style] = ";".join([*parameters, *map(sgr_color, shades, (30, 40), strict=False)])
+        return f"\x1b[{codes}m{text}\x1b[0m" if codes else text
+
+    def _parse(self, style: str) -> tuple[set[str], tuple[Shade, ...]]:
+        """Returns the attributes, and the colours of the text and its background if the terminal has colours."""
         fore, back = "text", "bg"
         attributes: set[str] = set()
         for word in style.split():
@@ -152,26 +170,36 @@ class Palette:
             if softer and not (softer == "dim" and "bold" in attributes):
                 attributes.add(softer)
             if depth is Depth.MONO:
-                return Style.parse(" ".join(sorted(attributes)))
-        foreground = self._over(fore, back) if back in ("prodbg", "stagebg") else self.color(fore)
-        background = Color.default() if depth is Depth.C16 and back in _BACK16 else self.color(back)
-        return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
+                return attributes, ()
+        foreground = self._over(fore, back) if back in ("prodbg", "stagebg") else self._shade(fore)
+        background = None if depth is Depth.C16 and back in _BACK16 else self._shade(back)
+        return attributes, (foreground, background)
 
-    def _over(self, fore: str, back: str) -> Color:
+    def _over(self, fore: str, back: str) -> Shade:
         """Returns the text colour for a PRODUCTION or STAGING badge, given its foreground and background names.
 
         Ordinary text is white in both the dark and the light theme. The exception is a STAGING badge on a 16-colour
         terminal, where the text is black.
         """
         if fore not in ("text", "strong", "onaccent"):
-            return self.color(fore)
+            return self._shade(fore)
         match self.choice.depth:
             case Depth.TRUE:
-                return Color.parse("#ffffff")
+                return "#ffffff"
             case Depth.C256:
-                return Color.from_rgb(*rgb_of_index(231))
+                return 231
             case _:
-                return Color.from_ansi(15 if back == "prodbg" else 0)
+                return 15 if back == "prodbg" else 0
+
+
+def _rich_color(shade: Shade) -> Color:
+    from rich.color import Color
+
+    if shade is None:
+        return Color.default()
+    if isinstance(shade, str):
+        return Color.parse(shade)
+    return Color.from_ansi(shade) if shade < 16 else Color.from_rgb(*rgb_of_index(shade))
 
 
 @lru_cache(maxsize=16)

@@ -20,7 +20,6 @@ from tui.views.details.load import load_block, load_row, traffic_block
 from tui.views.details.machines.access import access_line
 from tui.views.details.sheet import NONE, Sheet, commas, host, labelled, one_row, pairs, spaced
 from tui.views.details.spec_text import capabilities, format_resources, mount_line
-from tui.views.details.task import explain_error
 from tui.views.render import Detail, RenderContext
 
 
@@ -171,6 +170,8 @@ def _error(sheet: Sheet, container: Container, extra: ContainerDetail | None) ->
     killed = extra is not None and extra.oom_killed
     if not text and not killed:
         return
+    from tui.views.details.task import explain_error
+
     sheet.head("Error")
     sheet.verbatim(text, "err")
     if killed:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from backends.model import Snapshot
 from tui.text.ago import clock
-from tui.text.line_edit import LineEdit
 from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
 from tui.views import tabs
@@ -14,6 +13,9 @@ from tui.views.details.objects import short_name
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.spec import TableSpec
+
+if TYPE_CHECKING:
+    from tui.text.line_edit import LineEdit
 
 
 def path(snapshot: Snapshot, location: Location, title: str) -> Line:

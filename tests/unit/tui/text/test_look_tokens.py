@@ -8,7 +8,7 @@ from rich.color import Color, ColorSystem
 from tui.text.look.colors import ANSI, THEMED, rgb_of_index
 from tui.text.look.detection import wants_ascii
 from tui.text.look.tokens import ColorMode, Depth, detect, palette, prepare
-from tui.text.span import TOKENS
+from tui.text.span import ATTRIBUTES, TOKENS
 from tui.widgets.themes import theme
 
 CHOICES = [ColorMode(depth, dark) for depth in Depth for dark in (True, False)]
@@ -20,6 +20,20 @@ def test_every_token_has_a_colour_in_every_palette(choice: ColorMode) -> None:
     for token in TOKENS:
         palette(choice).resolve(f"{token} on_{token} bold")
     theme(choice).to_color_system().generate()
+
+
+@pytest.mark.parametrize("choice", CHOICES, ids=lambda choice: choice.name)
+def test_escape_codes_are_those_that_rich_writes(choice: ColorMode) -> None:
+    # GIVEN every colour as text and as background, and every attribute
+    styles = ["", *TOKENS, *(f"strong on_{token}" for token in TOKENS), *ATTRIBUTES, " ".join(ATTRIBUTES)]
+    system = {Depth.TRUE: ColorSystem.TRUECOLOR, Depth.C256: ColorSystem.EIGHT_BIT}.get(
+        choice.depth, ColorSystem.STANDARD
+    )
+    for style in styles:
+        # THEN the app need not send the cells of the first paint again
+        uncached = palette(choice).resolve(style).copy()
+        uncached._ansi = None  # Rich keeps the codes of the colour system that it rendered first
+        assert palette(choice).escaped([("x", style)]) == uncached.render("x", color_system=system), style
 
 
 def test_colour_tables_contain_exactly_the_tokens() -> None:

@@ -1,4 +1,4 @@
-"""Regular expressions that are compiled on first use. Most of redaction's are never needed at start-up."""
+"""Regular expressions that are compiled on first use. Most are not needed at start-up."""
 
 from __future__ import annotations
 
