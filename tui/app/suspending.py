@@ -16,7 +16,7 @@ from tui.app.start.skeleton import write
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
-_NOTE = "dnet-tui is suspended: its alarms, shells and port forwards wait until you type fg.\r\n"
+_NOTE = "dnet-tui is suspended; fg resumes it, with its alarms, shells and forwards.\r\n"
 
 
 def suspend(workspace: Workspace) -> None:
