@@ -201,6 +201,7 @@ def frame(
     out.append(_row(height, width, sgr("surf", "muted")))
     help_ = "^p actions  : command  ? help " if width >= 100 else "^p actions  ? help "
     out += [f"\x1b[{height};{max(1, width - len(help_) + 1)}H", help_[:width]]
+    out.append("\x1b[0m")  # the first paint assumes that no style is set
     return "".join(out)
 
 

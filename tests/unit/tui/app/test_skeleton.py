@@ -94,6 +94,10 @@ def test_theme_comes_from_the_configuration(tmp_path: Path) -> None:
     assert read_appearance({"DNET_TUI_CONFIG": str(tmp_path / "none")})["theme"] == ""
 
 
+def test_frame_leaves_no_style_to_the_first_paint() -> None:
+    assert frame(StartOptions(), 80, 24, UTF8).endswith("\x1b[0m")
+
+
 def test_frame_shows_the_start_view() -> None:
     # WHEN it is drawn
     rows = cells(frame(parse(["--view", "services", "--context", "prod-eu"]), 120, 36, UTF8), 120, 36)
