@@ -163,9 +163,7 @@ async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
         asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, fail)
         # Reserves a port for all addresses to use.
         port = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-        acceptor = await asyncssh.listen(
-            list(numbers),
-            port,
+        options = asyncssh.SSHServerConnectionOptions(
             server_factory=lambda: _Server(folder, numbers, connections),
             process_factory=lambda process: _watch(
                 process, ids[numbers[process.get_extra_info("sockname")[0]]], SLOW if rate else EVERY
@@ -174,6 +172,7 @@ async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
             authorized_client_keys=str(folder / "authorized"),
             encoding=None,
         )
+        acceptors = [await asyncssh.listen(host, port, options=options) for host in numbers]
         public = host_key.export_public_key("openssh").decode().strip()
         lines = [f"[{address(number)}]:{port} {public}\n" for number in range(nodes)]
         (folder / "known_hosts").write_text("".join(lines))
@@ -186,7 +185,8 @@ async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
         gc.set_threshold(100_000)
         print("ready", flush=True)
         await end.wait()
-        acceptor.close()
+        for acceptor in acceptors:
+            acceptor.close()
 
 
 @contextlib.contextmanager
