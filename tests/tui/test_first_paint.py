@@ -75,7 +75,7 @@ def drawn(folder, scene, *options, size=(160, 48), blind=b"", prelude=""):
             *options,
         ]
         with TerminalProgram(command, columns=size[0], rows=size[1]) as program:
-            assert program.when(lambda data: data.endswith(b"? help "))
+            assert program.when(lambda data: data.endswith(b"? help \x1b[0m"))
             program.skeleton = program.written
             program.send(blind)
             (folder / "draw").touch()
