@@ -273,13 +273,14 @@ class Form:
         focused = field.name if field is not None else ""
         key = (self.values, self.ctx.snapshot, self.fetched, focused)
         if self._validation is None or self._validation[0] != key:
-            fetched = self.fetched
-            completion = replace(
-                self._completion, snapshot=self.ctx.snapshot, addresses=fetched.addresses, routes=fetched.routes
-            )
-            view = FormView(self.spec, self.values, self.ctx, completion, fetched, focused, self.environment)
+            view = FormView(self.spec, self.values, self.ctx, self.completion, self.fetched, focused, self.environment)
             self._validation = (key, validate(view))
         return self._validation[1]
+
+    @property
+    def completion(self) -> CompletionContext:
+        fetched = self.fetched
+        return replace(self._completion, snapshot=self.ctx.snapshot, addresses=fetched.addresses, routes=fetched.routes)
 
     @property
     def view(self) -> FormView:
@@ -616,7 +617,7 @@ class Form:
         item = self._item(field)
         if not item.value and not even_empty:
             return
-        items = _candidates(field, item.value, self.view)
+        items = _candidates(field, item.value, self)
         exact = any(candidate.text == item.value and not candidate.creates for candidate in items)
         if not items or (len(items) == 1 and exact):
             return
@@ -689,7 +690,7 @@ class Form:
         typed = self._item(field).value
         if typed and self._suggest is not None:
             return False  # typing has just looked for some
-        return any(item.text != typed or item.creates for item in _candidates(field, typed, self.view))
+        return any(item.text != typed or item.creates for item in _candidates(field, typed, self))
 
     def accept_offer(self) -> bool:
         """Handles Ctrl+O, which helps the user fill in the focused field. Returns ``False`` if nothing happened.
@@ -763,17 +764,17 @@ class Form:
                 self.go(field.name)
 
 
-def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ...]:
+def _candidates(field: Field, typed: str, form: Form) -> tuple[Candidate, ...]:
     if field.has_options or field.input_type is InputType.WORDS:
         return ()
     if field.spec.suggest is not None:
-        return tuple(field.spec.suggest(view, typed))
+        return tuple(field.spec.suggest(form.view, typed))
     if field.flag is not None:
-        others = set(view.list(field.name)) - {typed} if field.input_type is InputType.LIST else set()
-        found = (*value_candidates(field.flag, typed, view.completion), *new_data(field.source, typed, view.completion))
+        others = set(form.values.get(field.name, ())) - {typed} if field.input_type is InputType.LIST else set()
+        found = (*value_candidates(field.flag, typed, form.completion), *new_data(field.source, typed, form.completion))
         return tuple(candidate for candidate in found if candidate.text not in others)
     needle = typed.lower()
-    fitting = [candidate for candidate in candidates(field.source, view.completion) if needle in candidate.text.lower()]
+    fitting = [candidate for candidate in candidates(field.source, form.completion) if needle in candidate.text.lower()]
     return tuple(sorted(fitting, key=lambda candidate: not candidate.text.lower().startswith(needle)))
 
 
