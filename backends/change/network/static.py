@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -14,7 +14,7 @@ from backends.change.network.addresses import address_problem, free_addresses, h
 from backends.change.network.subnets import read_address
 from backends.change.predict.inspector import Inspector
 from backends.change.steps import filters, query, segment
-from backends.model import Endpoint, Network, Snapshot
+from backends.model import Endpoint, Network, Snapshot, Task
 from backends.model.spec import Spec, as_object
 from backends.model.wire import network as wire_network
 from backends.model.wire import task as wire_task
@@ -68,8 +68,15 @@ async def read_holders(networks: Iterable[Network], inspector: Inspector) -> Non
     Only its own node knows the address of a load balancer. A node that cannot be asked is skipped.
     """
     overlays = [network for network in networks if network.driver == "overlay"]
-    if overlays:
-        await _read_tasks(inspector)
+    if not overlays:
+        return
+    # Swarm has a task without a service for each standalone container on an overlay.
+    tasks, attachments = await asyncio.gather(
+        *(_desired_tasks(kind, inspector) for kind in ("container", "attachment"))
+    )
+    if tasks is not None:
+        ended = {id: task for id, task in inspector.snapshot.tasks.items() if task.is_over}
+        inspector.snapshot = replace(inspector.snapshot, tasks=ended | {task.id: task for task in tasks})
     for network in overlays:
         snapshot = inspector.snapshot
         using = {task.node_id for task in relations(snapshot).tasks_in(network.id)}
@@ -80,22 +87,29 @@ async def read_holders(networks: Iterable[Network], inspector: Inspector) -> Non
         for node_id, inspected in zip(node_ids, responses, strict=True):
             endpoints += _own_endpoints(inspected, node_id, snapshot)
         endpoints += (endpoint for inspected in responses for endpoint in _announced(inspected))
+        endpoints += _standalone(attachments or (), network)  # last, because these have no names
         networks_now = {**snapshot.networks, network.id: structs.replace(network, endpoints=tuple(endpoints))}
         inspector.snapshot = replace(snapshot, networks=networks_now)
 
 
-async def _read_tasks(inspector: Inspector) -> None:
-    """Replaces the snapshot's live tasks with those that Swarm means to keep, if a manager can be asked."""
+async def _desired_tasks(runtime: str, inspector: Inspector) -> Sequence[Task] | None:
+    """Returns the tasks that Swarm means to keep; ``None`` if no manager can be asked."""
     snapshot = inspector.snapshot
-    managers = [node.id for node in snapshot.nodes.values() if node.is_leader]
-    if not (snapshot.is_manager or managers):
-        return
-    path = f"/tasks{query(filters=filters(**{'desired-state': ['running', 'ready']}))}"
+    leaders = [node.id for node in snapshot.nodes.values() if node.is_leader]
+    if not (snapshot.is_manager or leaders):
+        return None
+    path = f"/tasks{query(filters=filters(runtime=[runtime], **{'desired-state': ['running', 'ready']}))}"
     with suppress(BackendError):
-        listed = await inspector.objects(path, "" if snapshot.is_manager else managers[0])
-        ended = {id: task for id, task in snapshot.tasks.items() if task.is_over}
-        desired = {task.id: task for task in wire_task.tasks(json.encode(listed))}
-        inspector.snapshot = replace(snapshot, tasks=ended | desired)
+        listed = await inspector.objects(path, "" if snapshot.is_manager else leaders[0])
+        return wire_task.tasks(json.encode(listed))
+    return None
+
+
+def _standalone(attachments: Iterable[Task], network: Network) -> Iterator[Endpoint]:
+    for task in attachments:
+        addresses = (address for each in task.networks if each.network_id == network.id for address in each.addresses)
+        for address in () if task.is_over else addresses:
+            yield Endpoint(container_id=task.container_id, name="a container", ipv4=address, node_id=task.node_id)
 
 
 async def _inspect(network: Network, node_id: str, inspector: Inspector) -> Spec:

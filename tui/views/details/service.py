@@ -211,8 +211,8 @@ def _networks(sheet: Sheet, service: Service) -> None:
     for row, network in zip_longest(network_rows, networks):
         sheet.rows.append(row)
         if network is not None and not network.ingress:
-            names = ", ".join((service.name, *related.aliases(service, network)))
-            sheet.text(("names  ", "muted"), names, indent=2, hang=7)
+            dns_names = ", ".join((service.name, *related.aliases(service, network)))
+            sheet.text(("names  ", "muted"), dns_names, indent=2, hang=7)
     reach = related.reaches(service)
     groups: dict[str, list[str]] = {}
     for other in reach:

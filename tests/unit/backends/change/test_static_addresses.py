@@ -12,6 +12,7 @@ from backends.change.diagnostic import DiagnosticLevel
 from backends.change.plan import Plan, check, plan, preview
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
+from backends.change.steps import filters, query
 from backends.model import Attachment, Container, Ipam, IpamConfig, Snapshot
 from backends.util.errors import ApiError, Disconnected
 from tests.unit.backends.change.planned import request_of
@@ -59,12 +60,21 @@ def test_the_address_applies_to_the_first_network_only() -> None:
 
 @pytest.mark.parametrize(
     ("address", "holder"),
-    [("10.0.1.20", "web.2 on w1"), ("10.0.1.21", "the load balancer on w1"), ("10.0.1.22", "solo"), ("10.0.1.23", "")],
+    [
+        ("10.0.1.20", "web.2 on w1"),
+        ("10.0.1.21", "the load balancer on w1"),
+        ("10.0.1.22", "solo"),
+        ("10.0.1.23", ""),
+        ("10.0.1.24", "a container on w2"),
+    ],
 )
 async def test_planning_asks_the_nodes_who_has_the_address(address: str, holder: str) -> None:
     # GIVEN a task, a load balancer, a container and a stopping task, none of which is in the snapshot
     manager, worker = Scripted(), Scripted()
     attachments = [{"Network": {"ID": "n-app"}, "Addresses": ["10.0.1.20/24"]}]
+    standalone = [{"Network": {"ID": "n-app"}, "Addresses": ["10.0.1.24/24"]}]
+    only_attachments = query(filters=filters(runtime=["attachment"], **{"desired-state": ["running", "ready"]}))
+    manager.reads[f"/tasks{only_attachments}"] = [{"ID": "a", "NodeID": "w2", "NetworksAttachments": standalone}]
     manager.reads["/tasks"] = [
         {"ID": "t", "ServiceID": "s-web", "Slot": 2, "NodeID": "w1", "NetworksAttachments": attachments}
     ]
