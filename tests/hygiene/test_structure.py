@@ -48,6 +48,7 @@ def _textual_source() -> str:
         "driver",
         "_compositor",
         "_parser",
+        "_xterm_parser",
         "drivers/linux_driver",
     )
     return "".join((folder / f"{name}.py").read_text() for name in files)

@@ -85,9 +85,9 @@ def desktop(terminal: str, command: Sequence[str], folder: Path) -> Iterator[Des
         environ = {**os.environ, "DISPLAY": display, "LC_ALL": "C.UTF-8", "SHELL": "/bin/sh", "LP_NUM_THREADS": "1"}
         for inherited in ("TMUX", "COLORTERM", "COLORFGBG"):
             environ.pop(inherited, None)
-        desk = Desktop(environ, folder / "output")
-        with _running((*TERMINALS[terminal], "script", "-qfc", shlex.join(command), str(desk.log)), env=environ):
+        session = Desktop(environ, folder / "output")
+        with _running((*TERMINALS[terminal], "script", "-qfc", shlex.join(command), str(session.log)), env=environ):
             # Without a window manager, nothing else gives the window the focus.
-            desk.run("xdotool", "search", "--sync", "--onlyvisible", "--class", terminal, "windowfocus")
-            desk.run("xset", "r", "off")  # on a busy machine, a key would be held long enough to repeat
-            yield desk
+            session.run("xdotool", "search", "--sync", "--onlyvisible", "--class", terminal, "windowfocus")
+            session.run("xset", "r", "off")  # on a busy machine, a key would be held long enough to repeat
+            yield session

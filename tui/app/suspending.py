@@ -37,10 +37,10 @@ def suspend(workspace: Workspace) -> None:
 def _running_work(workspace: Workspace) -> list[str]:
     """Names what must not stand still in any open cluster: a stopped procedure would leave its services down."""
     work = unfinished_titles()
-    for one in workspace.app.clusters.all:
-        work += [change.title for change in one.active_changes.sent if not change.awaiting_answer]
-        work += [f"join of {name}" for name in one.joining()]
-        work += [copy.label for copy in one.parts.running_copies]
+    for opened in workspace.app.clusters.all:
+        work += [change.title for change in opened.active_changes.sent if not change.awaiting_answer]
+        work += [f"join of {name}" for name in opened.joining()]
+        work += [copy.label for copy in opened.parts.running_copies]
     return work
 
 
