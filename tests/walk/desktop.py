@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -86,8 +87,15 @@ def desktop(terminal: str, command: Sequence[str], folder: Path) -> Iterator[Des
         for inherited in ("TMUX", "COLORTERM", "COLORFGBG"):
             environ.pop(inherited, None)
         session = Desktop(environ, folder / "output")
-        with _running((*TERMINALS[terminal], "script", "-qfc", shlex.join(command), str(session.log)), env=environ):
-            # Without a window manager, nothing else gives the window the focus.
-            session.run("xdotool", "search", "--sync", "--onlyvisible", "--class", terminal, "windowfocus")
-            session.run("xset", "r", "off")  # on a busy machine, a key would be held long enough to repeat
-            yield session
+        pid_file = folder / "pid"
+        line = f"echo $$ >{shlex.quote(str(pid_file))}; exec {shlex.join(command)}"
+        with _running((*TERMINALS[terminal], "script", "-qfc", line, str(session.log)), env=environ):
+            try:
+                # Without a window manager, nothing else gives the window the focus.
+                session.run("xdotool", "search", "--sync", "--onlyvisible", "--class", terminal, "windowfocus")
+                session.run("xset", "r", "off")  # on a busy machine, a key would be held long enough to repeat
+                yield session
+            finally:
+                # ``script`` outlives its terminal, and ends only with the program.
+                with contextlib.suppress(OSError, ValueError):
+                    os.kill(int(pid_file.read_text()), signal.SIGKILL)
