@@ -26,7 +26,7 @@ ALLOWED = {
         timeline/host_logs timeline/log_messages timeline/failures url/gather url/logged url/scheme
         state/exits why/stages/""",
     "exceptions of Python and of libraries": """
-        util/errors ssh/attempt ssh/keys transport/tls url/http stack/limits config/settings.py:load""",
+        util/errors ssh/attempt ssh/keys transport/tls url/http stack/limits config/settings.py:_parse""",
     "command lines and their syntax, and what the user supplies": """
         cli/words actions/line/ actions/copy_line util/time_input swarm/compile.py:_pem tables/journal.py:_change
         headless/do.py:_show_secrets headless/completion backends/demo/""",

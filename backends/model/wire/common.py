@@ -3,7 +3,7 @@
 from backends.model.wire.lenient import Wire
 
 
-class VersionWire(Wire):
+class ObjectVersion(Wire):
     """The Engine API's ``Version`` counter of a swarm object. An update request must send its current value."""
 
     Index: int = 0

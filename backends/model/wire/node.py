@@ -2,7 +2,7 @@
 
 from backends.model import ManagerStatus, Node, Plugin
 from backends.model.wire import rfc3339
-from backends.model.wire.common import VersionWire
+from backends.model.wire.common import ObjectVersion
 from backends.model.wire.lenient import ListDecoder, StrMap, Wire
 from backends.model.wire.service_json import LimitsWire, PlatformWire, generic
 
@@ -45,7 +45,7 @@ class _ManagerWire(Wire):
 
 class _NodeWire(Wire):
     ID: str = ""
-    Version: VersionWire | None = None
+    Version: ObjectVersion | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: _NodeSpecWire | None = None

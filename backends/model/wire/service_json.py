@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from backends.model.wire.common import NameOnly, VersionWire
+from backends.model.wire.common import NameOnly, ObjectVersion
 from backends.model.wire.lenient import StrList, StrMap, Wire
 
 
@@ -262,14 +262,14 @@ class ServiceStatusWire(Wire):
 
 
 class JobStatusWire(Wire):
-    JobIteration: VersionWire | None = None
+    JobIteration: ObjectVersion | None = None
 
 
 class ServiceWire(Wire):
     """One service in the response of ``GET /services``."""
 
     ID: str = ""
-    Version: VersionWire | None = None
+    Version: ObjectVersion | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: ServiceSpec | None = None

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from backends.model import Config, Image, Secret, Volume
 from backends.model.relay import HELPER
 from backends.model.wire import rfc3339
-from backends.model.wire.common import NameOnly, VersionWire
+from backends.model.wire.common import NameOnly, ObjectVersion
 from backends.model.wire.lenient import ListDecoder, ObjectDecoder, StrList, StrMap, Wire
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class _StoredSpecWire(Wire):
 
 class _StoredWire(Wire):
     ID: str = ""
-    Version: VersionWire | None = None
+    Version: ObjectVersion | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: _StoredSpecWire | None = None

@@ -4,7 +4,7 @@ from functools import lru_cache
 
 from backends.model import Swarm
 from backends.model.wire import rfc3339
-from backends.model.wire.common import VersionWire, seconds
+from backends.model.wire.common import ObjectVersion, seconds
 from backends.model.wire.lenient import ObjectDecoder, StrList, Wire
 
 
@@ -37,7 +37,7 @@ class _TLSWire(Wire):
 
 class _SwarmWire(Wire):
     ID: str = ""
-    Version: VersionWire | None = None
+    Version: ObjectVersion | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Spec: _SwarmSpecWire | None = None

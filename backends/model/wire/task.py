@@ -13,7 +13,7 @@ from backends.model.guard import GUARD_SERVICE_LABEL
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.model.wire import rfc3339
-from backends.model.wire.common import NameOnly, VersionWire
+from backends.model.wire.common import NameOnly, ObjectVersion
 from backends.model.wire.lenient import ListDecoder, StrList, StrMap, Wire
 from backends.model.wire.service import resources
 from backends.model.wire.service_json import PluginSpecWire, ResourcesWire
@@ -87,8 +87,8 @@ class _AttachmentWire(Wire):
 
 class _TaskWire(Wire):
     ID: str = ""
-    JobIteration: VersionWire | None = None
-    Version: VersionWire | None = None
+    JobIteration: ObjectVersion | None = None
+    Version: ObjectVersion | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Labels: StrMap = None
