@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 
 from tests.bench import measure
@@ -9,6 +10,12 @@ from tests.bench.client import DNET, EARLIER, lazydocker
 
 #: Seconds after which no further round starts.
 _LIMIT = 180.0
+
+
+def _cell(took: float, rival: float) -> str:
+    if not math.isfinite(took):
+        return "timed out"  # as lazydocker does on a busy machine
+    return f"{took:,.0f} ms ({took / rival:.2f})" if math.isfinite(rival) else f"{took:,.0f} ms"
 
 
 def table(rounds: int) -> None:
@@ -20,7 +27,7 @@ def table(rounds: int) -> None:
     print(f"|Median of {rounds} starts", *(client.name for client in clients), sep="|", end="|\n")
     print("|--" * (1 + len(clients)) + "|")
     for name, times in zip(measure.START_ROWS, zip(*medians, strict=True), strict=True):
-        cells = (f"{took:,.0f} ms ({took / times[-1]:.2f})" for took in times)
+        cells = (_cell(took, times[-1]) for took in times)
         print(f"|Launch to {name}", *cells, sep="|", end="|\n")
 
 
