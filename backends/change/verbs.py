@@ -42,7 +42,7 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
         return MappingProxyType({})
     declared = [*_declared(f"backends.change.{package}").values()]
     if noun == OWN_PROGRAM:
-        for other in ("transfer", "maintenance"):
+        for other in ("transfer", "maintenance", "recreate"):
             declared += _declared(f"backends.change.{other}").values()
     verbs = {verb.words[1]: verb for verb in declared if verb.words[0] == noun}
     aliases = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
@@ -51,6 +51,8 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
 
 def verb_named(*words: str) -> AnyVerb | None:
     """Looks up the definition of a docker subcommand, as in ``verb_named("service", "create")``."""
+    if words == ("network", "update"):  # Docker lacks it, but people try it
+        words = (OWN_PROGRAM, "update-network")
     return verbs_of(words[0]).get(words[1]) if len(words) == 2 else None
 
 

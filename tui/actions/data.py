@@ -71,7 +71,7 @@ DATA: tuple[ActionSpec, ...] = (
     program_command(
         id="data.progress",
         title="transfer progress",
-        help="Shows the running move, backup or restore, where it can be cancelled, or else the last result.",
+        help="Shows the running move, backup, restore or network update, which can be cancelled, or the last result.",
         verb="transfer",
         synonyms="cancel abort result",
         low_priority=True,

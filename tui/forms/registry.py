@@ -14,6 +14,7 @@ FORMS: dict[str, str] = {
     "network-create": "tui.forms.network.create:SPEC",
     "network-shared": "tui.forms.network.shared:SPEC",
     "network-mesh": "tui.forms.network.ingress:SPEC",
+    "network-edit": "tui.forms.network.update:SPEC",
     "network-connect": "tui.forms.network.connect:SPEC",
     "volume-create": "tui.forms.storage:VOLUME",
     "image-pull": "tui.forms.storage:PULL",

@@ -9,7 +9,10 @@ from tui.actions.line.context import verbs
 
 #: Start of one of dnet-tui's own commands.
 OWN_LINE = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?dnet-tui\s")
-_SHORT = re.compile(r"deploy(?!\S)|(?:move|backup|restore|drain|activate|maintain|rebalance)(?=\s)", re.IGNORECASE)
+_SHORT = re.compile(
+    r"deploy(?!\S)|update-network(?=.*\s-)|(?:move|backup|restore|drain|activate|maintain|rebalance)(?=\s)",
+    re.IGNORECASE,
+)
 
 
 def spelled_out(line: str, keymap: Keymap) -> str:
@@ -19,7 +22,7 @@ def spelled_out(line: str, keymap: Keymap) -> str:
     """
     if not (match := _SHORT.match(line)) or (verb := match[0].lower()) in keymap.aliases:
         return line
-    ids = ("stack.deploy", f"data.{verb}", f"maintenance.{verb}")
+    ids = ("stack.deploy", "network.mesh", f"data.{verb}", f"maintenance.{verb}")
     is_builtin = any(action.id in ids for action in verbs(keymap).get(verb, ()))
     return f"dnet-tui {verb}{line[match.end() :]}" if is_builtin else line
 

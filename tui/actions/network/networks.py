@@ -43,13 +43,21 @@ def _accepts_containers(context: ActionContext) -> Applies:
     return True
 
 
-def _is_ingress(context: ActionContext) -> Applies:
+def _editable(context: ActionContext) -> Applies:
     network = selected(context)
     if not isinstance(network, Network):
         return "the network no longer exists"
-    if not network.ingress:
-        return "a network cannot be edited; only ingress can be recreated here"
+    if network.driver != "overlay":
+        return f"only an overlay can be edited: create another network, and move the containers of {network.name} there"
     return needs_manager(context)
+
+
+def _edit(context: ActionContext) -> None:
+    network = selected(context)
+    if isinstance(network, Network) and network.ingress:
+        OpensForm("network-mesh")(context)
+    else:
+        OpensForm("network-edit", of_row=True)(context)
 
 
 def _removable(context: ActionContext) -> Applies:
@@ -164,12 +172,16 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ),
     _on_network(
         id="network.mesh",
-        title="recreate",
-        help="Recreates the ingress network with a new MTU or subnet; published ports are down meanwhile.",
-        keys=("E",),
+        title="edit",
+        help="Changes an overlay's MTU, subnet, encryption or other settings, by recreating it under its name.",
+        keys=("e", "E"),
+        verb="update-network",
+        arguments="[NAME]",
+        synonyms="recreate update change mtu subnet attachable encrypt",
+        footer=4,
         low_priority=True,
-        when=_is_ingress,
-        run=OpensForm("network-mesh"),
+        when=_editable,
+        run=_edit,
     ),
     program_command(
         id="network.new-mesh",

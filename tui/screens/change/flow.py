@@ -557,7 +557,9 @@ class ChangeFlow:
     def show_transfer(self, verb: str) -> None:
         """Opens the procedures of a ``TransferDialog.verb`` that are running or unread, in turn, or else the last."""
         if not (dialogs := [one for one in self._transfers if one.verb == verb]):
-            what = "move, backup or restore" if verb == "transfer" else "maintenance, drain or rebalancing"
+            what = (
+                "move, backup, restore or network update" if verb == "transfer" else "maintenance, drain or rebalancing"
+            )
             self._ui.hint(f"no {what} has been started")
             return
         dialog = next((one for one in dialogs if not one.is_read), dialogs[-1])

@@ -11,8 +11,6 @@ from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
 from backends.change.run.progress import TransferProgress
 from backends.change.run.report import ChangeResult
-from backends.change.service.pinning import compose_line
-from backends.change.transfer.move.state import MoveState
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.text.fit import wrapped
@@ -30,7 +28,7 @@ class TransferDialog(Dialog):
         self._ui, self._title, self._step = ui, prepared.plan.title, "starting"
         self._status = state("updating", "running")
         self._procedure = procedure = prepared.compiled.procedure
-        self._compose = compose_line(procedure.pin) if isinstance(procedure, MoveState) else ""
+        self._compose = dict(prepared.plan.facts).get("Compose", "")
         self.verb = "maintenance" if isinstance(procedure, SurgeState) else "transfer"
         """The ``:`` command that opens it again."""
         self._cancel = "Cancel and undo" if prepared.plan.undo.possible else "Cancel"

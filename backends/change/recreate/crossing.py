@@ -1,0 +1,168 @@
+"""Moves the members of one network to another, so that any two that run share a network at all times.
+
+Each stage follows from the specs as they are, so a crossing goes on after a kill, and catches up after a deploy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from backends.change.maintenance import steps
+from backends.change.overrides.override import holder
+from backends.change.recreate import containers
+from backends.change.recreate.attachments import is_on, joined, moved
+from backends.change.recreate.state import RecreateRun
+from backends.change.run.identity import digest
+from backends.change.transfer import downtime
+from backends.change.transfer.users import DataUsers, ServiceUser
+from backends.model import Network, Service, Snapshot, Task
+from backends.model.spec import Spec
+from backends.state.relations import relations
+from backends.util.errors import BackendError
+from backends.util.wording import duration, listing
+
+#: A crossing has four stages. More are needed only if someone else updates the services meanwhile.
+_MAX_STAGES = 12
+
+
+@dataclass(frozen=True, slots=True)
+class Crossing:
+    run: RecreateRun
+    source: Network
+    target: Network
+    is_undo: bool = False
+    """True to go on although a service is not healthy."""
+    once_joined: Callable[[], Awaitable[object]] | None = None
+    """Called when the rolling services are on both networks, and nothing has left ``source``."""
+
+    async def carry_out(self) -> None:
+        """Raises ``BackendError``."""
+        run = self.run
+        once_joined = self.once_joined
+        await self._members()
+        await containers.join(run, self.source, self.target)
+        if run.resumed and not self.is_undo:
+            await self._start_stopped(run.state.stopping)
+            await self._await_tasks(set(run.state.rolling) & set(run.state.written))
+        for _ in range(_MAX_STAGES):
+            await run.locks.confirm()
+            members = await self._members()
+            rolling = [service for service in members if service.id in run.state.rolling]
+            if self._can_bridge and (apart := [service for service in rolling if not self._has_joined(service)]):
+                await self._update(apart, joined, f"adding {self.target.name} to")
+                continue
+            if once_joined is not None:
+                await once_joined()
+                once_joined = None
+            if len(rolling) < len(members):
+                await self._restart({service.id for service in members})
+            elif rolling:
+                await self._update(_first_to_leave(rolling), moved, f"removing {self.source.name} from")
+            else:
+                return await containers.leave(run, self.source)
+        raise BackendError(f"Someone keeps changing the services on {run.state.name}.", hint="Try again later.")
+
+    @property
+    def _can_bridge(self) -> bool:
+        return not (self.run.state.is_full and self.run.state.old_ids[0] in (self.source.id, self.target.id))
+
+    def _has_joined(self, service: Service) -> bool:
+        return any(network.target in (self.target.id, self.target.name) for network in service.networks)
+
+    async def _members(self) -> Sequence[Service]:
+        """Returns the services on ``source``. Raises ``BackendError`` if the plan did not name one."""
+        snapshot = await steps.read_swarm(self.run.cluster)
+        members = relations(snapshot).services_on(self.source)
+        if strangers := [service.name for service in members if service.id not in self.run.state.service_ids]:
+            message = f"Someone has added {listing(strangers)} to {self.source.name}, which the plan did not show."
+            raise BackendError(message)
+        return members
+
+    async def _update(
+        self, services: Sequence[Service], change: Callable[[Spec, Network, Network], Spec], doing: str
+    ) -> None:
+        run = self.run
+        ids = {service.id for service in services}
+        self._note_written(ids)
+        run.progress(f"{doing} {listing([service.name for service in services])}")
+        for service in services:
+            await run.update_service(service.id, lambda spec: change(spec, self.source, self.target))
+        await self._await_tasks(ids)
+
+    def _note_written(self, ids: Collection[str]) -> None:
+        self.run.try_save(written=tuple(sorted({*self.run.state.written, *ids})))
+
+    async def _restart(self, member_ids: Collection[str]) -> None:
+        """Stops the services that do not roll, changes their network, and starts them on the same nodes."""
+        run = self.run
+        users = [user for user in run.state.stopping.services if user.id in member_ids]
+        specs = {user.id: await run.spec(user.id) for user in users}
+        self._note_written(specs)
+        not_held = [replace(user, digest=digest(specs[user.id])) for user in users if not holder(specs[user.id])]
+        await downtime.stop(run, DataUsers(tuple(not_held)))
+        for user in users:
+            await downtime.hold(run, user, partial(moved, source=self.source, target=self.target))
+        await self._start_stopped(DataUsers(tuple(users)))
+        await self._await_tasks(specs, checks_health=False)
+
+    async def _start_stopped(self, users: DataUsers) -> None:
+        """Those with data go first, since the others may need them."""
+        with_data: list[ServiceUser] = [user for user in users.services if user.homes]
+        others = [user for user in users.services if not user.homes]
+        problems: dict[str, str] = {}
+        for group in (with_data, others):
+            for stage in DataUsers(tuple(group)).stages(self.run.state.depends_on):
+                not_started, unhealthy = await downtime.launch(self.run, stage)
+                problems |= not_started | unhealthy
+        if not self.is_undo:
+            await steps.raise_with_causes(self.run, problems)
+
+    async def _await_tasks(self, ids: Collection[str], *, checks_health: bool = True) -> None:
+        """Waits until the tasks are on the networks that their specs name, and on no other."""
+        run = self.run
+        started = run.clock.monotonic()
+        before = await steps.read_swarm(run.cluster)
+        ended = frozenset(task.id for task in before.tasks.values() if task.is_over)
+        must_be_healthy = [id for id in ids if checks_health and id not in run.state.failing]
+        while True:
+            problems = await run.wait(must_be_healthy, ended) if must_be_healthy else {}
+            if not self.is_undo:
+                await steps.raise_with_causes(run, problems)
+            must_be_healthy = [id for id in must_be_healthy if id not in problems]
+            snapshot = await steps.read_swarm(run.cluster)
+            behind = [snapshot.services[id] for id in ids if await self._is_behind(id, snapshot)]
+            if not behind:
+                return
+            if paused := [service.name for service in behind if is_paused(service)]:
+                raise BackendError(f"Swarm has paused the update of {listing(paused)}, because a new task failed.")
+            if run.time_limit is not None and run.clock.monotonic() - started > run.time_limit:
+                names = listing([service.name for service in behind])
+                raise BackendError(f"The tasks of {names} were not replaced within {duration(run.time_limit)}.")
+            await run.clock.sleep(steps.POLL)
+
+    async def _is_behind(self, service_id: str, snapshot: Snapshot) -> bool:
+        """A stopping task counts: a node keeps a network for it, and would give that to a namesake's tasks."""
+        spec = await self.run.spec(service_id)
+        if not spec or service_id not in snapshot.services:
+            return False
+        networks = (self.source, self.target)
+        wanted = {network.id for network in networks if is_on(spec, network)}
+        tasks = [task for task in relations(snapshot).tasks_of(service_id) if _occupies_a_node(task, snapshot)]
+        relevant = {network.id for network in networks}
+        return any({each.network_id for each in task.networks} & relevant != wanted for task in tasks)
+
+
+def is_paused(service: Service) -> bool:
+    return service.update is not None and service.update.state.endswith("paused")
+
+
+def _occupies_a_node(task: Task, snapshot: Snapshot) -> bool:
+    node = snapshot.nodes.get(task.node_id)
+    return task.holds_resources and node is not None and node.state == "ready"
+
+
+def _first_to_leave(services: Sequence[Service]) -> Sequence[Service]:
+    """A proxy may keep the addresses that it resolved at its start. So those with published ports go first."""
+    return [service for service in services if service.ports] or services

@@ -1,0 +1,342 @@
+"""Checks and describes the update of a network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import BadCommand, FlagError, did_you_mean, refuse
+from backends.change.diagnostic import DiagnosticLevel
+from backends.change.effects import Action, PredictedEffect, RiskLevel
+from backends.change.maintenance import planning, steps
+from backends.change.maintenance.plan_warnings import missing_health_checks
+from backends.change.names import find_network
+from backends.change.network import check, subnets
+from backends.change.network.compile import new_network
+from backends.change.network.driver_options import MTU
+from backends.change.network.plan import after_remove
+from backends.change.network.requests import NetworkRemove
+from backends.change.overrides.one_writer import single_writer
+from backends.change.overrides.respecting import refuse_if_held
+from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
+from backends.change.predict.inspector import Inspector
+from backends.change.prediction import predicted
+from backends.change.recreate import containers, settings, wording
+from backends.change.recreate.crossing import is_paused
+from backends.change.recreate.requests import NetworkUpdate
+from backends.change.recreate.settings import Settings
+from backends.change.recreate.state import AttachedContainer, RecreateState
+from backends.change.run.procedure import Remaining
+from backends.change.steps import ApiCall, Compiled, Recorder, segment
+from backends.change.transfer import users
+from backends.change.transfer.anonymous import check_anonymous
+from backends.change.transfer.users import DataUsers
+from backends.change.verb import CheckContext
+from backends.model import Network, Service, Snapshot
+from backends.model.ip_routes import SubnetRoute
+from backends.model.spec import forced
+from backends.nodes.cluster_api import Cluster
+from backends.state.data.advice import can_leave_data, would_overlap
+from backends.state.data.stores import stores_at_risk
+from backends.state.relations import relations
+from backends.state.slots import has_finished
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
+
+_HOW = "Docker cannot change a network. Its members move to a temporary one while it is recreated, and then back."
+
+
+async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
+    snapshot = await planning.read_for_plan(inspector, cluster)
+    network = _overlay_named(request.name, snapshot)
+    old = Settings.of(network)
+    new = settings.updated(old, request)
+    if new == old:
+        return Compiled(request, ())
+    routes = (await cluster.routes.fetch()).routes
+    warnings = _check_settings(request, new, network, snapshot, CheckContext(env, routes))
+    services = relations(snapshot).services_on(network)
+    for service in services:
+        _check_service(service, snapshot)
+    attached = await _containers(network, new, inspector, cluster)
+    stopping = await _stopping(services, inspector, cluster)
+    stopping_ids = {user.id for user in stopping.services}
+    rolling = [service for service in services if service.id not in stopping_ids]
+    state = RecreateState(
+        locks=tuple(sorted({f"network {network.name}", *steps.locks_of(services)})),
+        nodes=tuple(sorted({container.node for container in attached})),
+        guarded=users.guarded_nodes(stopping, inspector.snapshot),
+        old=old,
+        new=new,
+        temporary=settings.temporary(old, new, _temporary_subnet(old, new, snapshot, routes)),
+        old_ids=(network.id,),
+        rolling=tuple(service.id for service in rolling),
+        stopping=stopping,
+        depends_on=await users.read_depends_on(stopping, inspector),
+        failing=planning.failing_services(snapshot),
+        containers=attached,
+        is_full=_is_full(network, rolling, snapshot),
+    )
+    state = replace(state, rows=tuple(_rows(state, services, snapshot)))
+    calls = await _calls(request, state, rolling, inspector)
+    await check_anonymous(calls, inspector.snapshot, cluster)
+    warnings += _member_warnings(state, services, snapshot)
+    warnings += await users.downtime_warnings(stopping, inspector)
+    warnings += await missing_health_checks(_staying_up(rolling, snapshot), inspector)
+    return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
+
+
+def _overlay_named(name: str, snapshot: Snapshot) -> Network:
+    network = find_network(snapshot, name)
+    if network is None:
+        known = (each.name for each in snapshot.networks.values())
+        raise refuse(f"network {name} not found", "NETWORK", did_you_mean(name, known))
+    if network.ingress:
+        raise refuse(f"{name} carries the published ports", "NETWORK", "replace it in the UI, with :ingress")
+    if network.driver != "overlay":
+        hint = "create another network, connect its containers to that, and remove this one"
+        raise refuse(f"{name} is a {network.driver} network, and only an overlay can be updated", "NETWORK", hint)
+    temporary = settings.temporary_name(network.name)
+    if any(each.name == temporary for each in snapshot.networks.values()):
+        hint = f"run dnet-tui recover where it was interrupted, or {command_line('docker network rm', temporary)}"
+        raise refuse(f"Another update of {name} has created {temporary}", "NETWORK", hint)
+    return network
+
+
+def _check_settings(
+    request: NetworkUpdate, new: Settings, network: Network, snapshot: Snapshot, context: CheckContext
+) -> list[str]:
+    """Checks them as ``docker network create`` would be checked without the old network. Returns the warnings."""
+    new_network(new.request)
+    without_old = after_remove(NetworkRemove(names=(network.id,)), snapshot)
+    keeps_subnets = new.subnets == network.subnets
+    errors = []
+    warnings = []
+    for finding in check.create(new.request, without_old, context):
+        if finding.flag == "subnet" and keeps_subnets:
+            continue  # it is no worse than before
+        flag = "mtu" if finding.key == MTU and "mtu" in request.options else finding.flag
+        if finding.severity is DiagnosticLevel.ERROR:
+            errors.append(FlagError(finding.message, flag, suggestion=finding.suggestion))
+        elif finding.severity is DiagnosticLevel.WARNING:
+            warnings.append(finding.message)
+    if errors:
+        raise BadCommand(*errors)
+    _check_room(new, network, snapshot)
+    return warnings
+
+
+def _check_room(new: Settings, network: Network, snapshot: Snapshot) -> None:
+    """A rolling update needs a spare address for each service."""
+    index = relations(snapshot)
+    needed = index.addresses(network).used + len(index.services_on(network))
+    pools = new.addresses.get("ip-range") or new.subnets
+    ranges = [subnet for subnet in map(subnets.read, pools) if subnet is not None]
+    room = sum(subnet.num_addresses - 3 for subnet in ranges)
+    if ranges and room < needed:
+        message = f"{listing(pools)} has {plural(max(room, 0), 'address', 'addresses')}, and this needs {needed}"
+        raise refuse(message, "subnet", "add a larger --subnet, such as a /24")
+
+
+def _check_service(service: Service, snapshot: Snapshot) -> None:
+    refuse_if_held(service)
+    if service.is_job or has_finished(service, snapshot):
+        hint = f"remove it first, with {command_line('docker service rm', service.name)}; a deploy creates it again"
+        raise refuse(f"Changing the networks of {service.name} would run it again", "NETWORK", hint)
+    if is_paused(service):
+        hint = f"finish it, or run {command_line('docker service rollback', service.name)}"
+        raise refuse(f"The update of {service.name} is paused, and this would resume it", "NETWORK", hint)
+
+
+async def _containers(
+    network: Network, new: Settings, inspector: Inspector, cluster: Cluster
+) -> tuple[AttachedContainer, ...]:
+    if not network.attachable:
+        return ()
+    running = await containers.running_on(network, inspector)
+    attached = await containers.find(network, {*running.values(), *containers.connected_nodes(cluster)}, cluster)
+    if attached and "attachable" not in new.switches:
+        names = listing([container.name for container in attached])
+        raise refuse(f"Only an attachable network can have {names}", "attachable", "disconnect the containers first")
+    return attached
+
+
+def _must_stop(service: Service, snapshot: Snapshot) -> bool:
+    """Whether a rolling update could separate it from its data, give it a second writer, or be an outage anyway."""
+    if service.mode.is_global or not service.replicas or service.is_stopped:
+        return False
+    if can_leave_data(service, snapshot) or would_overlap(service, snapshot):
+        return True
+    if _starts_first(service):
+        return service.replicas == 1 and single_writer(service, snapshot) is not None
+    return service.replicas == 1
+
+
+def _starts_first(service: Service) -> bool:
+    return service.update_config is not None and service.update_config.order == "start-first"
+
+
+async def _stopping(services: Sequence[Service], inspector: Inspector, cluster: Cluster) -> DataUsers:
+    """Only those with data must return to their nodes."""
+    snapshot = inspector.snapshot
+    chosen = [service for service in services if _must_stop(service, snapshot)]
+    found = await users.find_users(inspector, cluster, chosen, places=())
+    with_data = {service.id for service in chosen if stores_at_risk(service, snapshot)}
+    return DataUsers(tuple(user if user.id in with_data else replace(user, homes=()) for user in found.services))
+
+
+def _is_full(network: Network, rolling: Sequence[Service], snapshot: Snapshot) -> bool:
+    free = relations(snapshot).addresses(network).free
+    return not network.subnets or (free is not None and free < len(rolling))
+
+
+def _temporary_subnet(old: Settings, new: Settings, snapshot: Snapshot, routes: Sequence[SubnetRoute]) -> str:
+    """Left to itself, Swarm might choose the new network's subnet, or one that the nodes route elsewhere."""
+    own = [subnet for subnet in map(subnets.read, (*old.subnets, *new.subnets)) if subnet and subnet.version == 4]
+    used = [*subnets.used_subnets(snapshot, routes), *(subnets.UsedSubnet(subnet, new.name) for subnet in own)]
+    length = min((subnet.prefixlen for subnet in own), default=24)
+    pools = [base for base, _ in subnets.pools(snapshot, overlay=True)]
+    ranges = [(base, min(length, 24)) for base in (*pools, subnets.SWARM_POOL[0], "172.16.0.0/12")]
+    free = subnets.free_subnets(used, ranges, 1)
+    if not free:
+        raise refuse("There is no free subnet for the temporary network", "NETWORK", "remove unused networks")
+    return free[0]
+
+
+def _stays_up(service: Service) -> int:
+    """Returns how many tasks run at all times during a rolling update."""
+    if _starts_first(service):
+        return service.running
+    parallelism = service.update_config.parallelism if service.update_config is not None else 1
+    return max(0, service.running - parallelism) if parallelism else 0
+
+
+def _staying_up(rolling: Sequence[Service], snapshot: Snapshot) -> Iterator[tuple[Service, str]]:
+    for service in rolling:
+        running = [task for task in relations(snapshot).tasks_of(service.id) if task.is_up]
+        if running and _stays_up(service):
+            yield service, running[0].node_id
+
+
+def _rows(state: RecreateState, services: Sequence[Service], snapshot: Snapshot) -> Iterator[ServiceRow]:
+    homes = {user.id: user.homes for user in state.stopping.services}
+    rolling_updates = f"{3 if state.is_full else 4} rolling updates"
+    for service in services:
+        now = f"{service.running} running"
+        if service.id in homes:
+            note = "down each time; stays with its data" if homes[service.id] else "down each time"
+            yield ServiceRow(service.name, now, "2 restarts", note, RiskLevel.STOPS)
+        elif not service.desired or service.is_stopped:
+            yield ServiceRow(service.name, now, "stays stopped")
+        elif count := _stays_up(service):
+            yield ServiceRow(service.name, now, rolling_updates, f"{count} {'stays' if count == 1 else 'stay'} up")
+        else:
+            yield ServiceRow(service.name, now, rolling_updates, "down each time", RiskLevel.STOPS)
+    for container in state.containers:
+        now = "running" if container.is_running else "stopped"
+        note = f"container on {snapshot.node_name(container.node)}"
+        if container.is_running:
+            note += "; its connections break"
+        yield ServiceRow(container.name, now, "reconnected twice", note)
+
+
+def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot: Snapshot) -> Iterator[str]:
+    if state.is_full and state.rolling:
+        yield f"{state.name} has too few free addresses, so its services cannot reach each other while they leave it."
+    for container in state.containers:
+        kept = containers.kept_addresses(container, state.new.subnets)
+        if lost := [address for address in container.fixed_addresses if address not in kept]:
+            yield f"{container.name} loses its fixed address {listing(lost)}."
+    if routed := [service.name for service in services if state.name in service.labels.values()]:
+        yield f"A label of {listing(routed)} names {state.name}: a proxy that reads it may not find it meanwhile."
+
+
+async def _calls(
+    request: NetworkUpdate, state: RecreateState, rolling: Sequence[Service], inspector: Inspector
+) -> list[ApiCall]:
+    """Lists one update of each service per crossing. The IDs of the networks are not known yet."""
+    snapshot = inspector.snapshot
+    api_version = inspector.engine.api_version
+    replacing = [_removal(state.name, state.old_ids[0]), _creation(state.new, api_version)]
+    if not state.has_members:
+        return replacing
+    recorder = Recorder(inspector.engine)
+    for service in rolling:
+        current = await inspector.service(service.id)
+        recorder.update("service", current, forced(current["Spec"]), service.name)
+    updates = [_as_network_change(call) for call in (await predicted(recorder.compiled(request), inspector)).steps]
+    inspector.snapshot = snapshot
+    updates = await planning.with_lost_rollbacks(updates, rolling, inspector)
+    stops, starts = await users.planned_steps(request, state.stopping, inspector)
+    inspector.snapshot = snapshot
+    temporary = state.temporary.name
+    return [
+        _creation(state.temporary, api_version),
+        *updates,
+        *stops,
+        *starts,
+        *_reconnections(state, state.name, temporary, snapshot),
+        *replacing,
+        *(replace(call, effects=()) for call in (*updates, *stops, *starts)),
+        *_reconnections(state, temporary, state.name, snapshot),
+        ApiCall("DELETE", f"/networks/{segment(temporary)}"),
+    ]
+
+
+def _as_network_change(call: ApiCall) -> ApiCall:
+    """Its tasks are predicted as for a forced update."""
+    fields = ("TaskTemplate.Networks",)
+    effects = (replace(effect, fields=fields) if effect.fields else effect for effect in call.effects)
+    return replace(call, body=None, effects=tuple(effects))
+
+
+def _creation(network: Settings, api_version: str) -> ApiCall:
+    effect = PredictedEffect(Action.CREATE, "network", network.name)
+    return ApiCall("POST", "/networks/create", new_network(network.request, api_version), effects=(effect,))
+
+
+def _removal(name: str, id: str) -> ApiCall:
+    effect = PredictedEffect(Action.REMOVE, "network", name, id, recoverable=True)
+    return ApiCall("DELETE", f"/networks/{segment(id)}", effects=(effect,))
+
+
+def _reconnections(state: RecreateState, source: str, target: str, snapshot: Snapshot) -> Iterator[ApiCall]:
+    for container in state.containers:
+        node = snapshot.node_name(container.node)
+        effect = PredictedEffect(Action.CHANGE, "container", container.name, container.id, node)
+        yield replace(containers.connect_call(container, target), effects=(effect,))
+        yield containers.disconnect_call(container, source)
+
+
+def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    title = f"Update network {request.name}"
+    if compiled is None:
+        return PlanSummary(title, (_HOW,), action="Update")
+    state = compiled.state(RecreateState)
+    if state is None:
+        return PlanSummary(title, (f"{request.name} already has these settings; nothing changes.",), action="Update")
+    how = _HOW if state.has_members else "Nothing uses it, so it is removed and created again."
+    facts = list(settings.differences(state.old, state.new))
+    if state.has_members:
+        facts.append(("temporary", f"{state.temporary.name}, {listing(state.temporary.subnets)}"))
+        facts += users.downtime_facts(state.stopping, snapshot)
+        facts.append(("on error", "the old network is restored, also if a trace fails"))
+    if entry := wording.compose_entry(state):
+        facts.append(("Compose", entry))
+    return PlanSummary(title, (how,), action="Update", facts=tuple(facts), rows=state.rows)
+
+
+def undo(request: NetworkUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
+    state = compiled.state(RecreateState)
+    return Undo(settings.update_request(state.new, state.old)) if state else Undo()
+
+
+def remaining(state: RecreateState, undo: bool) -> Remaining:
+    effects = tuple(PredictedEffect(Action.RESTART, "service", row.name, certain=False) for row in state.rows)
+    which = "old" if undo else "new"
+    lines = [f"Gives {state.name} its {which} settings, unless it has them."]
+    if state.has_members:
+        names = listing([row.name for row in state.rows], 8)
+        lines.append(f"Returns {names} to it, with further restarts, and removes {state.temporary.name}.")
+    return Remaining(tuple(lines), effects)

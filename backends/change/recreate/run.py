@@ -1,0 +1,208 @@
+"""Carries out, continues or undoes the update of a network. Each step looks at the swarm before it acts."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from backends.change.maintenance import steps
+from backends.change.network.compile import new_network
+from backends.change.recreate import containers, tracing, wording
+from backends.change.recreate.crossing import Crossing
+from backends.change.recreate.settings import Settings
+from backends.change.recreate.state import RecreateRun, RecreateState
+from backends.change.run.executor import Step
+from backends.change.run.outcome import id_of
+from backends.change.run.procedure import ProcedureSteps
+from backends.change.steps import ApiCall, inspect, segment
+from backends.change.transfer import downtime
+from backends.model import Kind, Network
+from backends.util.errors import BackendError
+
+#: Seconds for Swarm to give a network its subnet, and to let go of one that its last member has left.
+_TIMEOUT = 30.0
+#: How often the network is replaced while a deploy keeps creating it, or returning services to it.
+_ATTEMPTS = 3
+
+
+def procedure(state: RecreateState) -> ProcedureSteps[RecreateState]:
+    """The temporary network stays until the new one has been tested, so that an undo has a way back."""
+    sentences: list[str] = []
+    return [
+        Step("tracing the old network", _note_known_fault, is_done=state.has_begun),
+        Step("moving to the temporary network, and recreating the original", _install_new, undo=_undo),
+        Step("moving back", _move_back),
+        Step("tracing the new network", partial(_check, sentences), is_done=state.committed),
+        Step("releasing the services, and removing the temporary network", partial(_conclude, sentences)),
+    ]
+
+
+async def _note_known_fault(run: RecreateRun) -> None:
+    network = await _find(run, run.state.name)
+    if network is None or network.id not in run.state.old_ids:
+        raise BackendError(f"{run.state.name} has been removed or recreated since this was planned.")
+    result = await tracing.trace(run, network)
+    run.save(has_begun=True, known_fault=result.fault)
+
+
+async def _install_new(run: RecreateRun) -> None:
+    if not run.state.committed:
+        await _install(run, run.state.new, is_undo=False)
+
+
+async def _move_back(run: RecreateRun) -> None:
+    run.save(phase="moving back to the new network")
+    network = await _require(run, run.state.name)
+    if temporary := await _find(run, run.state.temporary.name):
+        check = None if run.state.committed else partial(tracing.require_working, run, network)
+        await Crossing(run, temporary, network, once_joined=check).carry_out()
+
+
+async def _check(sentences: list[str], run: RecreateRun) -> None:
+    result = await tracing.require_working(run, await _require(run, run.state.name))
+    if result.fault:
+        run.failures.append(f"The trace fails as it did before: {result.message}")
+    else:
+        sentences.append(wording.traced(result))
+    run.save(committed=True, phase="removing the temporary network")
+
+
+async def _conclude(sentences: list[str], run: RecreateRun) -> str:
+    await _clean_up(run)
+    return " ".join((wording.updated(run.state), *sentences, wording.compose_advice(run.state))).strip()
+
+
+async def _undo(run: RecreateRun) -> str:
+    state = run.state
+    if not state.has_begun:
+        return "Nothing was changed."
+    await _install(run, state.old, is_undo=True)
+    if temporary := await _find(run, state.temporary.name):
+        await Crossing(run, temporary, await _require(run, state.name), is_undo=True).carry_out()
+    await _clean_up(run)
+    return f"{state.name} has its old settings."
+
+
+async def _install(run: RecreateRun, settings: Settings, *, is_undo: bool) -> None:
+    """Makes the name refer to a network with ``settings``. The members of another one move to the temporary network."""
+    for _ in range(_ATTEMPTS * 2):
+        present = await _find(run, settings.name)
+        wanted_ids = run.state.old_ids if is_undo else (run.state.new_id,)
+        if present is None:
+            await _create_named(run, settings, is_undo=is_undo)
+        elif present.id in wanted_ids:
+            if settings.subnets:  # the old one may never have had one
+                await _await_subnet(run, settings.name)
+            return
+        else:
+            await _vacate(run, present, is_undo=is_undo)
+    raise BackendError(f"Someone keeps creating or using {settings.name}.", hint="Try again later.")
+
+
+async def _create_named(run: RecreateRun, settings: Settings, *, is_undo: bool) -> None:
+    try:
+        id = await _create(run, settings)
+    except BackendError:
+        if await _find(run, settings.name) is None:
+            raise
+        return  # a deploy was first
+    if is_undo:
+        run.try_save(old_ids=(*run.state.old_ids, id))
+    else:
+        run.try_save(new_id=id)
+
+
+async def _vacate(run: RecreateRun, network: Network, *, is_undo: bool) -> None:
+    """Moves the members to the temporary network, and removes ``network`` unless a deploy has returned one to it."""
+    if run.state.has_members:
+        if await _find(run, run.state.temporary.name) is None:
+            await _create(run, run.state.temporary)
+        await _await_subnet(run, run.state.temporary.name)
+        temporary = await _require(run, run.state.temporary.name)
+        await Crossing(run, network, temporary, is_undo=is_undo).carry_out()
+    await run.locks.confirm()
+    run.try_save(phase=f"recreating {network.name}")
+    await _remove(run, network)
+
+
+async def _clean_up(run: RecreateRun) -> None:
+    """Each spec is written once more, since a rollback to the previous one would need the temporary network."""
+    state = run.state
+    await downtime.start_in_order(run, state.stopping, state.depends_on)
+    if temporary := await _find(run, state.temporary.name):
+        for id in set(state.rolling) & set(state.written):
+            await run.update_service(id, dict, always=True)
+        await _remove(run, temporary)
+    if await _find(run, state.temporary.name):
+        raise BackendError(f"{state.temporary.name} was not removed, because a service uses it.")
+
+
+async def _find(run: RecreateRun, name: str) -> Network | None:
+    networks = await run.cluster.engine.list(Kind.NETWORK)
+    return next((each for each in networks if isinstance(each, Network) and each.is_swarm and each.name == name), None)
+
+
+async def _require(run: RecreateRun, name: str) -> Network:
+    network = await _find(run, name)
+    if network is None:
+        raise BackendError(f"Someone has removed the network {name}, as a prune does.")
+    return network
+
+
+async def _create(run: RecreateRun, settings: Settings) -> str:
+    run.progress(f"creating {settings.name}")
+    body = new_network(settings.request, run.cluster.engine.api_version)
+    outcome = await run.send(ApiCall("POST", "/networks/create", body))
+    return id_of(outcome.responses[-1])
+
+
+async def _await_subnet(run: RecreateRun, name: str) -> None:
+    """Swarm accepts a subnet that it cannot allocate, and then leaves the network without one."""
+
+    async def has_subnet() -> bool:
+        return bool((await _require(run, name)).subnets)
+
+    if not await _becomes_true(run, has_subnet):
+        raise BackendError(f"Swarm gave {name} no subnet. It may overlap another network.")
+
+
+async def _remove(run: RecreateRun, network: Network) -> None:
+    """Leaves it if a service uses it. Swarm also refuses for a moment after the last container has left."""
+    run.progress(f"removing {network.name}")
+    deadline = run.clock.monotonic() + _TIMEOUT
+    while True:
+        try:
+            await run.send(ApiCall("DELETE", f"/networks/{segment(network.id)}", missing_ok=True))
+            break
+        except BackendError:
+            if await _is_in_a_spec(run, network):
+                return
+            if run.clock.monotonic() > deadline:
+                raise
+        await run.clock.sleep(1.0)
+    for node_id in containers.connected_nodes(run.cluster):
+        if not await _becomes_true(run, partial(_has_forgotten, run, node_id, network)):
+            node = run.cluster.snapshot.node_name(node_id)
+            raise BackendError(f"{node} still has a copy of {network.name}.", hint="See what uses it there.")
+
+
+async def _is_in_a_spec(run: RecreateRun, network: Network) -> bool:
+    snapshot = await steps.read_swarm(run.cluster, kinds=(Kind.SERVICE,))
+    return any(each.target == network.id for service in snapshot.services.values() for each in service.networks)
+
+
+async def _has_forgotten(run: RecreateRun, node_id: str, network: Network) -> bool:
+    """A node that keeps its copy would attach new tasks to it, since it looks networks up by name."""
+    with contextlib.suppress(BackendError):
+        return not await inspect(await run.cluster.engine_at(node_id), "networks", network.id)
+    return True
+
+
+async def _becomes_true(run: RecreateRun, condition: Callable[[], Awaitable[bool]]) -> bool:
+    deadline = run.clock.monotonic() + _TIMEOUT
+    while not await condition():
+        if run.clock.monotonic() > deadline:
+            return False
+        await run.clock.sleep(steps.POLL)
+    return True

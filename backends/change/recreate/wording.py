@@ -1,0 +1,30 @@
+"""Words the result of a network's update."""
+
+from __future__ import annotations
+
+from backends.change.recreate.settings import compose_line, differences
+from backends.change.recreate.state import RecreateState
+from backends.model import STACK_LABEL
+from backends.model.reachability import Reachability
+
+
+def updated(state: RecreateState) -> str:
+    changes = "; ".join(f"{name} {change}" for name, change in differences(state.old, state.new))
+    return f"{state.name} was recreated: {changes}."
+
+
+def traced(result: Reachability) -> str:
+    if result.is_reached:
+        return "A trace across it passes."
+    return f"Whether it carries traffic is unknown: {result.message.rstrip('.')}."
+
+
+def compose_entry(state: RecreateState) -> str:
+    """Empty for a network that no stack has created: a Compose file only names an external one."""
+    stack = state.old.labels.get(STACK_LABEL)
+    return compose_line(state.name.removeprefix(f"{stack}_"), state.new) if stack else ""
+
+
+def compose_advice(state: RecreateState) -> str:
+    entry = compose_entry(state)
+    return f"For the Compose file: {entry}" if entry else ""

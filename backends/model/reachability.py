@@ -1,0 +1,14 @@
+"""The result of a trace, for code that cannot depend on the diagnoses."""
+
+from __future__ import annotations
+
+from backends.model.base import Value
+
+
+class Reachability(Value, frozen=True, kw_only=True):
+    """The result is unknown if it is neither reached nor has a fault."""
+
+    is_reached: bool = False
+    fault: str = ""
+    """The ID of the cause."""
+    message: str = ""
