@@ -5,7 +5,7 @@ Each stage follows from the specs as they are, so a crossing goes on after a kil
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -21,10 +21,12 @@ from backends.model import Network, Service, Snapshot, Task
 from backends.model.spec import Spec
 from backends.state.relations import relations
 from backends.util.errors import BackendError
-from backends.util.wording import duration, listing
+from backends.util.wording import duration, listing, plural
 
 #: A crossing has four stages. More are needed only if someone else updates the services meanwhile.
 _MAX_STAGES = 12
+#: Seconds between two looks at the tasks.
+_POLL = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,9 +45,8 @@ class Crossing:
         once_joined = self.once_joined
         await self._members()
         await containers.join(run, self.source, self.target)
-        if run.resumed and not self.is_undo:
-            await self._start_stopped(run.state.stopping)
-            await self._await_tasks(set(run.state.rolling) & set(run.state.written))
+        if run.resumed or self.is_undo:
+            await self._catch_up()
         for _ in range(_MAX_STAGES):
             await run.locks.confirm()
             members = await self._members()
@@ -63,6 +64,14 @@ class Crossing:
             else:
                 return await containers.leave(run, self.source)
         raise BackendError(f"Someone keeps changing the services on {run.state.name}.", hint="Try again later.")
+
+    async def _catch_up(self) -> None:
+        """An interruption may have left a service stopped, or a rolling update under way."""
+        run = self.run
+        specs = {user: await run.spec(user.id) for user in run.state.stopping.services}
+        await self._start([user for user, spec in specs.items() if holder(spec) and not is_on(spec, self.source)])
+        if not self.is_undo:
+            await self._await_update(set(run.state.rolling) & set(run.state.written))
 
     @property
     def _can_bridge(self) -> bool:
@@ -89,7 +98,7 @@ class Crossing:
         run.progress(f"{doing} {listing([service.name for service in services])}")
         for service in services:
             await run.update_service(service.id, lambda spec: change(spec, self.source, self.target))
-        await self._await_tasks(ids)
+        await self._await_update(ids)
 
     def _note_written(self, ids: Collection[str]) -> None:
         self.run.try_save(written=tuple(sorted({*self.run.state.written, *ids})))
@@ -102,56 +111,70 @@ class Crossing:
         self._note_written(specs)
         not_held = [replace(user, digest=digest(specs[user.id])) for user in users if not holder(specs[user.id])]
         await downtime.stop(run, DataUsers(tuple(not_held)))
+        if not not_held:
+            run.progress(f"stopping {listing([user.name for user in users])}")
         for user in users:
             await downtime.hold(run, user, partial(moved, source=self.source, target=self.target))
-        await self._start_stopped(DataUsers(tuple(users)))
-        await self._await_tasks(specs, checks_health=False)
+        await self._start(users)
+        await self._await_tasks(specs)
 
-    async def _start_stopped(self, users: DataUsers) -> None:
+    async def _start(self, users: Sequence[ServiceUser]) -> None:
         """Those with data go first, since the others may need them."""
-        with_data: list[ServiceUser] = [user for user in users.services if user.homes]
-        others = [user for user in users.services if not user.homes]
+        with_data = tuple(user for user in users if user.homes)
+        others = tuple(user for user in users if not user.homes)
         problems: dict[str, str] = {}
         for group in (with_data, others):
-            for stage in DataUsers(tuple(group)).stages(self.run.state.depends_on):
+            for stage in DataUsers(group).stages(self.run.state.depends_on):
                 not_started, unhealthy = await downtime.launch(self.run, stage)
                 problems |= not_started | unhealthy
         if not self.is_undo:
             await steps.raise_with_causes(self.run, problems)
 
-    async def _await_tasks(self, ids: Collection[str], *, checks_health: bool = True) -> None:
-        """Waits until the tasks are on the networks that their specs name, and on no other."""
-        run = self.run
-        started = run.clock.monotonic()
-        before = await steps.read_swarm(run.cluster)
-        ended = frozenset(task.id for task in before.tasks.values() if task.is_over)
-        must_be_healthy = [id for id in ids if checks_health and id not in run.state.failing]
-        while True:
-            problems = await run.wait(must_be_healthy, ended) if must_be_healthy else {}
-            if not self.is_undo:
-                await steps.raise_with_causes(run, problems)
-            must_be_healthy = [id for id in must_be_healthy if id not in problems]
-            snapshot = await steps.read_swarm(run.cluster)
-            behind = [snapshot.services[id] for id in ids if await self._is_behind(id, snapshot)]
-            if not behind:
-                return
-            if paused := [service.name for service in behind if is_paused(service)]:
-                raise BackendError(f"Swarm has paused the update of {listing(paused)}, because a new task failed.")
-            if run.time_limit is not None and run.clock.monotonic() - started > run.time_limit:
-                names = listing([service.name for service in behind])
-                raise BackendError(f"The tasks of {names} were not replaced within {duration(run.time_limit)}.")
-            await run.clock.sleep(steps.POLL)
+    async def _await_update(self, ids: Collection[str]) -> None:
+        snapshot = await self._await_tasks(ids)
+        if not self.is_undo:
+            await steps.require_healthy(self.run, [id for id in ids if id not in self.run.state.failing], snapshot)
 
-    async def _is_behind(self, service_id: str, snapshot: Snapshot) -> bool:
-        """A stopping task counts: a node keeps a network for it, and would give that to a namesake's tasks."""
-        spec = await self.run.spec(service_id)
-        if not spec or service_id not in snapshot.services:
-            return False
+    async def _await_tasks(self, ids: Collection[str]) -> Snapshot:
+        """Waits until the tasks are on the networks that their specs name. The time limit applies to each task."""
+        run = self.run
+        shown = ""
+        since = run.clock.monotonic()
+        while True:
+            snapshot = await steps.read_swarm(run.cluster)
+            services = [snapshot.services[id] for id in sorted(ids) if id in snapshot.services]
+            counts = {service.id: await self._tasks_behind(service, snapshot) for service in services}
+            await steps.raise_with_causes(run, dict(_failed_updates(services, counts)))
+            left = [f"{plural(counts[each.id], 'task')} of {each.name}" for each in services if counts[each.id]]
+            if not left:
+                return snapshot
+            if listing(left) != shown:
+                shown = listing(left)
+                since = run.clock.monotonic()
+                run.progress(f"{shown} still to be replaced")
+            if run.time_limit is not None and run.clock.monotonic() - since > run.time_limit:
+                text = f"was not updated within {duration(run.time_limit)}"
+                await steps.raise_with_causes(
+                    run, {each.id: f"{each.name} {text}" for each in services if counts[each.id]}
+                )
+            await run.clock.sleep(_POLL)
+
+    async def _tasks_behind(self, service: Service, snapshot: Snapshot) -> int:
+        """A stopping task counts: its node keeps the network for it, and would use that for a namesake."""
+        spec = await self.run.spec(service.id)
         networks = (self.source, self.target)
-        wanted = {network.id for network in networks if is_on(spec, network)}
-        tasks = [task for task in relations(snapshot).tasks_of(service_id) if _occupies_a_node(task, snapshot)]
         relevant = {network.id for network in networks}
-        return any({each.network_id for each in task.networks} & relevant != wanted for task in tasks)
+        wanted = {network.id for network in networks if is_on(spec, network)}
+        tasks = [task for task in relations(snapshot).tasks_of(service.id) if _occupies_a_node(task, snapshot)]
+        return sum({each.network_id for each in task.networks} & relevant != wanted for task in tasks)
+
+
+def _failed_updates(services: Iterable[Service], behind: Mapping[str, int]) -> Iterator[tuple[str, str]]:
+    for service in services:
+        if service.update is not None and service.update.state.startswith("rollback"):
+            yield service.id, f"Swarm has rolled back the update of {service.name}, because a new task failed"
+        elif behind[service.id] and is_paused(service):
+            yield service.id, f"Swarm has paused the update of {service.name}, because a new task failed"
 
 
 def is_paused(service: Service) -> bool:

@@ -8,6 +8,7 @@ from functools import partial
 
 from backends.change.maintenance import steps
 from backends.change.network.compile import new_network
+from backends.change.overrides.override import holder
 from backends.change.recreate import containers, tracing, wording
 from backends.change.recreate.crossing import Crossing
 from backends.change.recreate.settings import Settings
@@ -17,6 +18,7 @@ from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureSteps
 from backends.change.steps import ApiCall, inspect, segment
 from backends.change.transfer import downtime
+from backends.change.transfer.users import DataUsers
 from backends.model import Kind, Network
 from backends.util.errors import BackendError
 
@@ -69,7 +71,8 @@ async def _check(sentences: list[str], run: RecreateRun) -> None:
 
 
 async def _conclude(sentences: list[str], run: RecreateRun) -> str:
-    await _clean_up(run)
+    await downtime.release(run, run.state.stopping.services)
+    await _remove_temporary(run)
     return " ".join((wording.updated(run.state), *sentences, wording.compose_advice(run.state))).strip()
 
 
@@ -80,7 +83,9 @@ async def _undo(run: RecreateRun) -> str:
     await _install(run, state.old, is_undo=True)
     if temporary := await _find(run, state.temporary.name):
         await Crossing(run, temporary, await _require(run, state.name), is_undo=True).carry_out()
-    await _clean_up(run)
+    held = [user for user in state.stopping.services if holder(await run.spec(user.id))]
+    await downtime.start_in_order(run, DataUsers(tuple(held)), state.depends_on)
+    await _remove_temporary(run)
     return f"{state.name} has its old settings."
 
 
@@ -126,10 +131,9 @@ async def _vacate(run: RecreateRun, network: Network, *, is_undo: bool) -> None:
     await _remove(run, network)
 
 
-async def _clean_up(run: RecreateRun) -> None:
+async def _remove_temporary(run: RecreateRun) -> None:
     """Each spec is written once more, since a rollback to the previous one would need the temporary network."""
     state = run.state
-    await downtime.start_in_order(run, state.stopping, state.depends_on)
     if temporary := await _find(run, state.temporary.name):
         for id in set(state.rolling) & set(state.written):
             await run.update_service(id, dict, always=True)
