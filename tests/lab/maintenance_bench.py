@@ -19,7 +19,7 @@ from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.spec import REPOSITORY, SWARM_OF_THREE, LabSpec, NodeSpec
 
-_PYTHON = [f"--mount=type=bind,src={path},dst={path},readonly" for path in ("/usr", "/lib", "/lib64")]
+PYTHON = [f"--mount=type=bind,src={path},dst={path},readonly" for path in ("/usr", "/lib", "/lib64")]
 _APART = "--constraint=node.hostname!=client"
 #: In User Mode Linux, the probe starts too slowly.
 _PROGRAM = """
@@ -27,7 +27,7 @@ import dnet_tui, backends.nodes.node_program as program, backends.nodes.probe.pr
 program._START_TIMEOUT = probes._PING_TIMEOUT = 120
 raise SystemExit(dnet_tui.main())
 """
-_SERVER = r"""
+SERVER = r"""
 import asyncio, contextlib, signal
 stopping = asyncio.Event()
 async def serve(reader, writer):
@@ -46,7 +46,7 @@ asyncio.run(main())
 """
 #: Takes targets such as ``web:80:new`` or ``web:80:kept``, and prints their counts on SIGTERM. Like common HTTP
 #: libraries, it drops an idle connection that the server has closed.
-_CLIENT = r"""
+CLIENT = r"""
 import asyncio, json, signal, sys, time
 counts, idle = {target: [0, []] for target in sys.argv[1:]}, {target: [] for target in sys.argv[1:]}
 async def request(target):
@@ -56,8 +56,9 @@ async def request(target):
     try:
         async with asyncio.timeout(10):
             reader, writer = idle[target].pop() if idle[target] else await asyncio.open_connection(host, port, family=2)
-            writer.write(b"GET / HTTP/1.1\r\nHost: bench\r\n\r\n")
-            head = await reader.readuntil(b"\r\n\r\n")
+            is_postgres = port == "5432"  # it answers a request for SSL with one letter
+            writer.write(bytes.fromhex("0000000804d2162f") if is_postgres else b"GET / HTTP/1.1\r\nHost: b\r\n\r\n")
+            head = await reader.readuntil(b"N" if is_postgres else b"\r\n\r\n")
         idle[target].append((reader, writer)) if mode == "kept" and b"keep-alive" in head else writer.close()
     except Exception as error:
         counts[target][1].append(time.strftime("%M:%S ") + repr(error))
@@ -141,8 +142,8 @@ def _measure(lab: Lab, options: argparse.Namespace) -> None:
             f"--health-interval={5 if options.ipvs else 1}s",
             "--health-retries=99",
         )
-        flags = (f"--name={name}", f"--replicas={count}", "--network=bench", endpoint, *health, *_PYTHON)
-        docker("service", "create", "-d", "--no-resolve-image", _APART, *flags, BOX, "/usr/bin/python3", "-c", _SERVER)
+        flags = (f"--name={name}", f"--replicas={count}", "--network=bench", endpoint, *health, *PYTHON)
+        docker("service", "create", "-d", "--no-resolve-image", _APART, *flags, BOX, "/usr/bin/python3", "-c", SERVER)
         places = [f"{name}:80"]
         if options.ipvs:  # the last virtual IP is that on bench
             virtual = lab.manager.api("GET", f"/services/{name}")["Endpoint"]["VirtualIPs"][-1]["Addr"].split("/")[0]
@@ -150,9 +151,9 @@ def _measure(lab: Lab, options: argparse.Namespace) -> None:
         targets += [f"{place}:{mode}" for place in places for mode in ("new", "kept")]
     for run in range(options.runs + options.drains):
         _settle(lab)
-        flags = ("--name=client", "--network=bench", *_PYTHON)
+        flags = ("--name=client", "--network=bench", *PYTHON)
         client.docker(
-            "run", "-d", *flags, BOX, "/usr/bin/python3", "-c", f"import time; time.sleep(5){_CLIENT}", *targets
+            "run", "-d", *flags, BOX, "/usr/bin/python3", "-c", f"import time; time.sleep(5){CLIENT}", *targets
         )
         time.sleep(8)
         started, is_ours = time.monotonic(), run < options.runs

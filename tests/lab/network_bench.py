@@ -1,0 +1,91 @@
+"""Counts the requests that fail while an overlay's MTU and subnet change: ``python -m tests.lab.network_bench``.
+
+A container on the overlay opens 20 connections per second to each service, by name and without retries. ``web`` has
+two replicas with health checks, and ``db`` is one PostgreSQL. For comparison, the stack is removed and deployed again.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from tests.lab import lab as labs
+from tests.lab.images import BOX
+from tests.lab.lab import Lab
+from tests.lab.maintenance_bench import CLIENT, PYTHON, SERVER, dnet_tui
+from tests.lab.network_stack import MTU, NETWORK, NetworkStack, load_images
+from tests.lab.spec import SWARM_OF_THREE, LabSpec
+
+_PORT = 8002
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--ipvs", action="store_true", help="use virtual IPs and the routing mesh; needs IPVS")
+    parser.add_argument("--lab", help="the name of a running lab")
+    options = parser.parse_args()
+    spec = LabSpec(f"network-{os.getpid()}", SWARM_OF_THREE, sample=False)
+    lab = labs.attach(options.lab) if options.lab else labs.up(spec, owner=os.getpid())
+    if lab is None:
+        parser.error(f"no lab named {options.lab} is running")
+    try:
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as witness:
+            _measure(lab, Path(witness), has_ipvs=options.ipvs)
+    finally:
+        if not options.lab:
+            lab.down()
+
+
+def _measure(lab: Lab, witness: Path, *, has_ipvs: bool) -> None:
+    web = {
+        "command": ["/usr/bin/python3", "-c", SERVER],
+        "volumes": [f"{path}:{path}:ro" for path in ("/usr", "/lib", "/lib64")],
+        "healthcheck": {"test": "test -e /ready", "interval": "5s" if has_ipvs else "1s", "retries": 99},
+        "ports": [f"{_PORT}:80"] if has_ipvs else [],
+    }
+    stack = NetworkStack(lab, witness, web, "vip" if has_ipvs else "dnsrr")
+    targets = ["web:80:new", "db:5432:new", *([f"{lab.manager.address}:{_PORT}:new"] if has_ipvs else [])]
+    load_images(lab)
+    stack.deploy()
+
+    def update(*flags: str) -> None:
+        assert dnet_tui(lab, "update-network", "--yes", "--timeout=120", *flags, NETWORK) == 0
+
+    def redeploy() -> None:
+        lab.manager.docker("network", "disconnect", NETWORK, "client")
+        stack.remove(600)
+        stack.deploy(driver_opts={MTU: "1300"})
+        lab.manager.docker("network", "connect", NETWORK, "client")
+        stack.wait_until_up(600)
+
+    _count("update-network --mtu", lambda: update("--mtu=1400"), stack, targets)
+    _count("update-network --subnet", lambda: update("--subnet=10.77.0.0/24"), stack, targets)
+    _count("docker stack rm, then deploy", redeploy, stack, targets)
+    stack.remove(600)
+
+
+def _count(title: str, change: Callable[[], None], stack: NetworkStack, targets: list[str]) -> None:
+    docker = stack.lab.manager.docker
+    stack.wait_until_up(600)
+    time.sleep(10)
+    client = ("/usr/bin/python3", "-c", CLIENT, *targets)
+    docker("run", "-d", "--name=client", f"--network={NETWORK}", *PYTHON, BOX, *client)
+    time.sleep(8)
+    started = time.monotonic()
+    change()
+    seconds = time.monotonic() - started
+    time.sleep(5)
+    docker("stop", "-t", "60", "client")
+    print(f"{title}, {seconds:.0f} s")
+    for target, (sent, failed) in json.loads(docker("logs", "client")).items():
+        print(f"  {target}: {len(failed)} of {sent} failed", *failed[:1], *failed[1:][-1:], flush=True)
+    docker("rm", "client")
+
+
+if __name__ == "__main__":
+    main()
