@@ -14,6 +14,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -160,6 +161,11 @@ def settled(bench: Bench, ends: str) -> dict:
     return report
 
 
+def confirmed(line: str) -> str:
+    """Makes the dnet-tui commands in a fix run this checkout, and not ask."""
+    return re.sub(r"dnet-tui (do|update-network) ", rf"{sys.executable} -m dnet_tui \1 --yes ", line)
+
+
 def check(bench: Bench, case: FixCase) -> None:
     try:
         # GIVEN a fault
@@ -175,7 +181,7 @@ def check(bench: Bench, case: FixCase) -> None:
         fix = report["fix"]
         for placeholder, value in case.values:
             fix = fix.replace(placeholder, value)
-        bench.lab.nodes[report["fix_on"] or M].run("sh", "-ec", fix, timeout=_FIXING)
+        bench.lab.nodes[report["fix_on"] or M].run("sh", "-ec", confirmed(fix), timeout=_FIXING)
         time.sleep(case.pause)
         run_steps(bench, case.proof or ())
         after = settled(bench, case.ends)

@@ -274,7 +274,7 @@ CASES = {
         "xweb 192.0.2.10:80",
         f"docker network create -d overlay --subnet 192.0.2.0/24 xnet; serve xweb {M} --network xnet $BOX",
         "subnet-overlap",
-        "--network-rm xnet",
+        "update-network --subnet",
     ),
     "bridge hides an outside host": FixCase(
         "xa 192.0.2.10:80",
@@ -287,14 +287,14 @@ CASES = {
         "docker network create -d overlay --subnet 10.30.0.0/24 xnet; "
         "for name in xweb xdb; do create --name $name --network xnet $BOX; done",
         "subnet-overlap",
-        "--network-rm xnet",
+        "update-network --subnet",
     ),
     "full network": FixCase(
         "xweb xdb:80",
         f"docker network create -d overlay --subnet 10.31.0.0/29 xnet; "
         f"serve xweb {M} --replicas 3 --network xnet $BOX; create --name xdb --network xnet $BOX; sleep 2",
         "no-addresses",
-        "--network-rm xnet",
+        "update-network --subnet",
     ),
     "interface down": FixCase("xa xb:80", f"{_PAIR}; inside xb ip link set eth0 down", "interface-down", "eth0 up"),
     "container without its address": FixCase(
@@ -566,7 +566,7 @@ _OVERLAY = (
     f"serve xdb {W} --network name=xnet,alias=store $BOX"
 )
 SMALL_WIRE = {
-    "overlay": FixCase("xweb store:80", _OVERLAY, "mtu", "driver.mtu="),
+    "overlay": FixCase("xweb store:80", _OVERLAY, "mtu", "update-network --mtu"),
     "published port": FixCase(f"{M} {W}:8090", (W, "box xb -p 8090:80"), "mtu", "TCPMSS", "iptables -t mangle -F"),
 }
 

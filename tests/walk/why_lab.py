@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import sys
 import time
 
 from backends.change.line import parse_line
@@ -14,7 +13,7 @@ from tests.evidence.plugin import diagnose, recorded
 from tests.lab import lab as labs
 from tests.lab.node import CommandError
 from tests.lab.spec import LabSpec, NodeSpec
-from tests.walk.fix_lab import CLEAN_UP, IPVS_TABLE, run_steps
+from tests.walk.fix_lab import CLEAN_UP, IPVS_TABLE, confirmed, run_steps
 from tests.walk.packet_faults import OUT, M, W
 from tests.walk.packet_lab import Bench
 from tests.walk.test_headless_walk import objects
@@ -107,9 +106,9 @@ def _check(bench, fault):
         fix = fix.replace(placeholder, value)
     for command in map(str.strip, re.findall(_COMMAND, f"{fix}; {retry}")):
         # A node outside the swarm is out of dnet-tui's reach, and it runs docker exec in a shell on the node.
-        if re.match("dnet-tui do |docker (?!swarm join|exec )", command):
+        if re.match("dnet-tui |docker (?!swarm join|exec )", command):
             assert isinstance(parsed := parse_line(command), Request), (command, parsed)
-    fix, retry = (line.replace("dnet-tui do ", f"{sys.executable} -m dnet_tui do --yes ") for line in (fix, retry))
+    fix, retry = (confirmed(line) for line in (fix, retry))
     run_steps(bench, fault.by_hand)
     _run_fix(bench, node or M, fix)
     run_steps(bench, retry)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from backends.change.network import subnets
 from backends.change.network.compile import new_endpoint
@@ -69,11 +70,23 @@ async def _endpoint(engine: Engine, container_id: str, network: Network) -> Spec
     return endpoint
 
 
-def kept_addresses(container: AttachedContainer, subnet_texts: Iterable[str]) -> list[str]:
-    """Returns its fixed addresses that lie in the subnets."""
+def within(addresses: Iterable[str], subnet_texts: Iterable[str]) -> tuple[str, ...]:
     ranges = [subnet for subnet in map(subnets.read, subnet_texts) if subnet is not None]
-    parsed = {text: subnets.read_address(text) for text in container.fixed_addresses}
-    return [text for text, address in parsed.items() if address and any(address in subnet for subnet in ranges)]
+    parsed = {text: subnets.read_address(text) for text in addresses}
+    return tuple(text for text, address in parsed.items() if address and any(address in subnet for subnet in ranges))
+
+
+def without_guesses(container: AttachedContainer, ip_ranges: Sequence[str]) -> AttachedContainer:
+    """While a container runs, Docker also reports an address that Swarm has chosen as a fixed one.
+
+    Making that one fixed would keep the container from starting once a task has taken it.
+    """
+    addresses = container.fixed_addresses
+    if not container.is_running:
+        return container
+    unclear = within(addresses, ip_ranges) if ip_ranges else addresses
+    certain = tuple(address for address in addresses if address not in unclear)
+    return replace(container, fixed_addresses=certain, unclear_addresses=unclear)
 
 
 def connect_call(container: AttachedContainer, network: str, addresses: Iterable[str] = ()) -> ApiCall:
@@ -103,7 +116,7 @@ async def join(run: RecreateRun, source: Network, target: Network) -> None:
 
 
 async def _connect(run: RecreateRun, container: AttachedContainer, target: Network) -> None:
-    addresses = kept_addresses(container, target.subnets)
+    addresses = within(container.fixed_addresses, target.subnets)
     try:
         await run.send(connect_call(container, target.name, addresses), node=container.node)
     except BackendError:

@@ -60,6 +60,8 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     for service in services:
         _check_service(service, snapshot)
     attached = await _containers(network, new, inspector, cluster)
+    if not request.options.flag("keep-addresses"):
+        attached = tuple(containers.without_guesses(each, old.addresses.get("ip-range", ())) for each in attached)
     stopping = await _stopping(services, inspector, cluster)
     stopping_ids = {user.id for user in stopping.services}
     rolling = [service for service in services if service.id not in stopping_ids]
@@ -245,9 +247,12 @@ def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot
     if state.is_full and state.rolling:
         yield f"{state.name} has too few free addresses, so its services cannot reach each other while they leave it."
     for container in state.containers:
-        kept = containers.kept_addresses(container, state.new.subnets)
+        kept = containers.within(container.fixed_addresses, state.new.subnets)
         if lost := [address for address in container.fixed_addresses if address not in kept]:
             yield f"{container.name} loses its fixed address {listing(lost)}."
+    new_subnets = state.new.subnets
+    if names := [each.name for each in state.containers if containers.within(each.unclear_addresses, new_subnets)]:
+        yield f"The address of {listing(names)} may change. If it was set with --ip, add --keep-addresses."
     if routed := [service.name for service in services if state.name in service.labels.values()]:
         yield f"A label of {listing(routed)} names {state.name}: a proxy that reads it may not find it meanwhile."
 

@@ -33,6 +33,7 @@ class NetworkUpdate(SingleTargetRequest):
             Flag("opt-rm", types.STRING, "Remove a driver option", Section.OPTIONS, repeatable=True),
             Flag("label-add", types.LABEL, "Set a label", Section.LABELS, repeatable=True),
             Flag("label-rm", types.STRING, "Remove a label", Section.LABELS, repeatable=True),
+            Flag("keep-addresses", types.BOOL, "Give running containers their addresses as fixed ones", Section.BASIC),
             replace(StackStart.flags["wait-timeout"], help="How long each restart may take; 0 is unlimited"),
         )
     )

@@ -173,8 +173,8 @@ def _described(settings: Settings) -> dict[str, str]:
     return described | {f"label {key}": value for key, value in settings.labels.items()}
 
 
-def compose_line(key: str, new: Settings) -> str:
-    """Returns the entry of the top-level ``networks`` that creates the same network, apart from its labels."""
+def compose_entries(new: Settings) -> list[str]:
+    """Returns the keys that create the same network from a Compose file, apart from its labels."""
     entries = [f"{flag}: true" for flag in new.switches if flag != "ipv6"]
     if new.options:
         options = (f"{name}: {json.dumps(value)}" for name, value in new.options.items())
@@ -182,4 +182,4 @@ def compose_line(key: str, new: Settings) -> str:
     if new.subnets:
         configs = (f"{{subnet: {json.dumps(subnet) if ':' in subnet else subnet}}}" for subnet in new.subnets)
         entries.append(f"ipam: {{config: [{', '.join(configs)}]}}")
-    return f"networks: {{{key}: {{{', '.join(entries)}}}}}"
+    return entries

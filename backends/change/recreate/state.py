@@ -22,6 +22,8 @@ class AttachedContainer:
     aliases: tuple[str, ...] = ()
     links: tuple[str, ...] = ()
     fixed_addresses: tuple[str, ...] = ()
+    unclear_addresses: tuple[str, ...] = ()
+    """Those that may be fixed, or may have been chosen by Swarm. They are not kept."""
     driver_options: dict[str, str] = field(default_factory=dict)
 
 

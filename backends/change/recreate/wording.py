@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from backends.change.recreate.settings import compose_line, differences
+from backends.change.recreate.settings import compose_entries, differences
 from backends.change.recreate.state import RecreateState
 from backends.model import STACK_LABEL
 from backends.model.reachability import Reachability
@@ -22,7 +22,10 @@ def traced(result: Reachability) -> str:
 def compose_entry(state: RecreateState) -> str:
     """Empty for a network that no stack has created: a Compose file only names an external one."""
     stack = state.old.labels.get(STACK_LABEL)
-    return compose_line(state.name.removeprefix(f"{stack}_"), state.new) if stack else ""
+    if not stack:
+        return ""
+    key = state.name.removeprefix(f"{stack}_")
+    return f"networks: {{{key}: {{{', '.join(compose_entries(state.new))}}}}}"
 
 
 def compose_advice(state: RecreateState) -> str:

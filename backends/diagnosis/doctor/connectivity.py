@@ -6,14 +6,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import islice
 
+from backends.change.network.driver_options import MTU
 from backends.diagnosis.doctor.measure import Measurements, balancer_address
 from backends.diagnosis.faults import between, peers
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.view import NetworkState
-from backends.diagnosis.fix import EACH_NODE, Fix
+from backends.diagnosis.fix import EACH_NODE, Fix, FixEffect
 from backends.model import Network
 from backends.nodes.swarm_ports import ESP, GOSSIP_TCP, GOSSIP_UDP, PortCheck
+from backends.state.relations import relations
 from backends.util.wording import listing
 
 #: Source node and target node.
@@ -288,10 +290,18 @@ def _mtu_fault(
         _where(view, source, target),
         evidence=(f"packets of {full} bytes are lost, {passed} bytes pass",),
     )
-    fault = between.with_mtu_fix(view, fault, nodes, None, full, passed)
+    overlays = _overlays_above(view, passed)
+    fault = between.with_mtu_fix(view, fault, nodes, next(iter(overlays), None), full, passed)
     more = between.mtu_evidence(view, (id for id in nodes if view.name(id) == fault.fix.node))
-    if not fault.fix:
-        more.append(
-            f"recreate each overlay network, including ingress, with --opt com.docker.network.driver.mtu={passed}"
-        )
+    if FixEffect.MTU not in fault.fix.effects:
+        if others := [network.name for network in overlays[1:]]:
+            more.append(f"{listing(others, 8)} may need the same MTU")
+        more.append(f"give ingress an MTU of {passed} too, with :ingress")
     return replace(fault, evidence=(*fault.evidence, *more))
+
+
+def _overlays_above(view: NetworkState, mtu: int) -> list[Network]:
+    """Returns the overlays with a larger MTU, apart from ingress. Those with the most services come first."""
+    overlays = [each for each in view.snapshot.networks.values() if each.driver == "overlay" and not each.ingress]
+    larger = [each for each in overlays if not (text := each.options.get(MTU, "")).isdecimal() or int(text) > mtu]
+    return sorted(larger, key=lambda each: (-len(relations(view.snapshot).services_on(each)), each.name))

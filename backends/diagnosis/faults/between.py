@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import NetworkFault
-from backends.diagnosis.faults.moving import with_move
+from backends.diagnosis.faults.moving import with_settings
 from backends.diagnosis.faults.node import missing_module
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome
@@ -125,7 +125,7 @@ def with_mtu_fix(
     The preferred fix raises the smallest MTU among the nodes' interfaces to match the largest. It is used if the MTUs
     differ and the smallest is too small for the dropped packets.
 
-    Otherwise the fix replaces the overlay network with a copy whose MTU is the size that got through. If ``network`` is
+    Otherwise the fix gives the overlay network the size that got through as its MTU. If ``network`` is
     ``None``, only the preferred fix is possible.
     """
     links = {id: link for id in nodes if (link := view.uplink(id))}
@@ -137,4 +137,4 @@ def with_mtu_fix(
         )
     if network is None:
         return fault
-    return with_move(fault, view.snapshot, network, option=("com.docker.network.driver.mtu", str(passed)))
+    return with_settings(fault, view.snapshot, network, mtu=passed)

@@ -1,4 +1,4 @@
-"""Builds the commands that replace a network whose subnet or MTU is wrong, since Docker cannot change either."""
+"""Builds the commands that correct the subnet or MTU of a network, which Docker cannot change."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count
 
+from backends.change.network.driver_options import MTU
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Network, Snapshot
@@ -14,8 +15,6 @@ from backends.util.wording import listing
 
 #: Maximum number of services and containers that a fix moves to a new network.
 _MAX_MOVED = 8
-#: Swarm allocates this option itself.
-_VXLAN_ID = "com.docker.network.driver.overlay.vxlanid_list"
 _BRIDGE_NAME = "com.docker.network.bridge.name"
 COMPOSE_SERVICE = "com.docker.compose.service"
 
@@ -26,20 +25,26 @@ def unused_name(snapshot: Snapshot, name: str) -> str:
     return next(one for number in count(1) if (one := name if number == 1 else f"{name}-{number}") not in taken)
 
 
-def with_move(
-    fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str = "", option: tuple[str, str] | None = None
+def with_settings(
+    fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str = "", mtu: int = 0
 ) -> NetworkFault:
-    """Returns ``fault`` with a fix added: commands that replace ``network`` with a corrected copy.
+    """Adds a fix that gives ``network`` another subnet or MTU. Docker's built-in networks get none."""
+    if network.ingress or network.name in ("bridge", "docker_gwbridge"):
+        return fault
+    if network.driver not in ("overlay", ""):
+        return _with_copy(fault, snapshot, network, subnet, mtu)
+    flags = ["--subnet", subnet] if subnet else ["--mtu", str(mtu)]
+    if snapshot.networks.get(network.id, network).ipv6 and not network.ipv6:
+        flags.append("--ipv6=false")
+    return replace(fault, fix=Fix.of(FixEffect.RECREATE_NETWORK, "dnet-tui update-network", *flags, network.name))
 
-    The copy gets the given ``subnet`` or driver ``option``. The commands create the copy and move all services and
-    containers to it.
 
-    If the move would need too many commands, or commands on several nodes, a hint is added instead of the fix. For
-    Docker's built-in networks, ``fault`` is returned unchanged.
-    """
+def _with_copy(fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str, mtu: int) -> NetworkFault:
+    """Adds commands that create a corrected copy and move everything to it, or a hint if they would be too many."""
     index, name = relations(snapshot), unused_name(snapshot, network.name)
-    options = {key: value for key, value in network.options.items() if key not in (_VXLAN_ID, _BRIDGE_NAME)}
-    options |= [option] if option is not None else []
+    options = {key: value for key, value in network.options.items() if key != _BRIDGE_NAME}
+    if mtu:
+        options[MTU] = str(mtu)
     flags = [
         *["--attachable"] * network.attachable,
         *["--internal"] * network.internal,
@@ -47,13 +52,10 @@ def with_move(
         *(("--subnet", subnet) if subnet else ()),
         *(word for key, value in options.items() for word in ("--opt", f"{key}={value}")),
     ]
-    create = Fix.of(FixEffect.DOCKER, "docker network create -d", network.driver or "overlay", *flags, name)
+    create = Fix.of(FixEffect.DOCKER, "docker network create -d", network.driver, *flags, name)
     services = [one.name for one in index.services_on(network)]
     containers = [one.name for one in index.containers_in(network) if not one.task_id]
     is_attached = containers or any(not task.service_id and not task.is_over for task in index.tasks_in(network.id))
-    is_builtin = network.ingress or network.name in ("bridge", "docker_gwbridge")
-    if is_builtin:
-        return fault
     if (network.is_swarm and is_attached) or len(services) + len(containers) > _MAX_MOVED:
         advice = f"move everything on {network.name} to a new network: {create}"
         return replace(fault, evidence=(*fault.evidence, advice))

@@ -11,7 +11,7 @@ from msgspec.structs import replace as changed
 from backends.change.network.subnets import free_subnets, overlapping, pools, read, used_subnets
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
-from backends.diagnosis.faults.moving import with_move
+from backends.diagnosis.faults.moving import with_settings
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.matching import within
 from backends.model import Network
@@ -45,10 +45,11 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 message = (
                     f"{network.name} ({text}) overlaps {other.used_by}: its containers cannot reach addresses there."
                 )
-                evidence = (f"{other.subnet} overlaps {text}", "use a different --subnet for the network")
                 node = other.routes[0].node if other.routes else ""
-                fault = _fault(FaultCause.SUBNET_OVERLAP, network, message, *evidence, node=node)
-                yield replace(fault, scope=tuple(sorted(pair)))
+                fault = _fault(
+                    FaultCause.SUBNET_OVERLAP, network, message, f"{other.subnet} overlaps {text}", node=node
+                )
+                yield replace(to_free_subnet(view, fault, network), scope=tuple(sorted(pair)))
     yield from _duplicates(view)
 
 
@@ -71,7 +72,7 @@ def to_free_subnet(
     rank = names.index(network.name) if network.name in names else 0
     free = free_subnets(used_subnets(view.snapshot, _routes(view)), ranges, rank + 3)
     subnet = next((one for one in (*free[rank:], *free) if not within(avoid, one)), "")
-    return with_move(fault, view.snapshot, network, subnet) if subnet else fault
+    return with_settings(fault, view.snapshot, network, subnet) if subnet else fault
 
 
 def full_network(view: NetworkState, network: Network, reason: str) -> NetworkFault:
@@ -104,7 +105,7 @@ def without_subnet(view: NetworkState, network: Network) -> NetworkFault:
     message = f"{network.name} has no subnet because {reason}."
     evidence = f"{empty}, although the swarm has free subnets"
     if network.ipv6:
-        guess = "it probably has an IPv6 --subnet, which Swarm cannot allocate; the fix makes a copy without IPv6"
+        guess = "it probably has an IPv6 --subnet, which Swarm cannot allocate; the fix turns IPv6 off"
         fault = _fault(FaultCause.NO_ADDRESSES, network, message, evidence, guess)
         return to_free_subnet(view, fault, changed(network, ipv6=False))
     guess = "usually the requested subnet overlaps another network; the leader's engine log has the reason"

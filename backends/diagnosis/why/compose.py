@@ -13,14 +13,17 @@ import yaml
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.line import parse_line
+from backends.change.names import find_network
 from backends.change.overrides.override import holder
+from backends.change.recreate.requests import NetworkUpdate
+from backends.change.recreate.settings import Settings, compose_entries, updated
 from backends.change.service.compile import rollback, scale, update
 from backends.change.service.requests import ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.service.stopping import is_stopped
 from backends.change.stack.export import export_stack, yaml_text
 from backends.change.steps import Lookup, Recorder
 from backends.diagnosis.faults.moving import unused_name
-from backends.diagnosis.fix import Fix, FixStep
+from backends.diagnosis.fix import Fix, FixEffect, FixStep
 from backends.model import STACK_LABEL, STOPPED_LABEL, Snapshot
 from backends.model.spec import Spec, as_object, nested
 from backends.util.redaction import redacted, secrets_of
@@ -34,6 +37,8 @@ _COMMANDS = ("command", "entrypoint", "test")
 async def compose_lines(fix: Fix, engine: Lookup, snapshot: Snapshot) -> tuple[str, ...]:
     """Returns YAML lines that start with ``+``, ``-`` or a space. Sends no change. Raises ``BackendError``."""
     lines: list[str] = []
+    if fix.effects == (FixEffect.RECREATE_NETWORK,):
+        return _updated_network(snapshot, fix.steps[0].command)
     for request in (parse_line(step.command) for step in fix.steps[1:2]):
         if isinstance(request, ServiceUpdate) and (left := request.options.values("network-rm")):
             return _replaced_network(snapshot, left[0])
@@ -70,6 +75,17 @@ def _without_digests(lines: Sequence[str]) -> tuple[str, ...]:
     short = [re.sub(r"^([+-] +image: \S+:[\w.-]+)@sha256:\w+$", r"\1", text) for text in lines]
     is_same = any(f"+{text[1:]}" in short for text in short if re.match("- +image:", text))
     return tuple(lines if is_same else short)
+
+
+def _updated_network(snapshot: Snapshot, command: str) -> tuple[str, ...]:
+    request = parse_line(command)
+    assert isinstance(request, NetworkUpdate)
+    network = find_network(snapshot, request.name)
+    if network is None or not network.stack:
+        return ()
+    settings = updated(Settings.of(network), request)
+    heading = f"    {network.name.removeprefix(f'{network.stack}_')}:  # replace its settings"
+    return ("  networks:", heading, *(f"+     {text}" for text in compose_entries(settings)))
 
 
 def _replaced_network(snapshot: Snapshot, name: str) -> tuple[str, ...]:

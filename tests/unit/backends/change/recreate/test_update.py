@@ -1,0 +1,267 @@
+"""``update-network`` on a simulated swarm: what it keeps, what it refuses, and what others may do meanwhile."""
+
+import copy
+from itertools import combinations, count
+from unittest.mock import AsyncMock
+
+import pytest
+
+from backends.model.reachability import Reachability
+from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, cancel, kill
+
+swarm = small_swarm.swarm
+MTU = "com.docker.network.driver.mtu"
+UPDATE = "update-network --mtu 1400 back"
+TEMPORARY = "0-temporary-back"
+PASSES = Reachability(is_reached=True)
+
+
+async def docker(swarm, line):
+    outcome = await swarm.changer.submit(await swarm.plan(f"docker {line}"), override=True)
+    assert outcome.state == "done", outcome.message
+    swarm.settle()
+
+
+@pytest.fixture
+def trace(swarm, monkeypatch):
+    monkeypatch.setattr(swarm.cluster, "reaches", result := AsyncMock(return_value=PASSES))
+    monkeypatch.setattr("backends.change.recreate.tracing._SETTLE_TIMEOUT", 0.0)
+    return result
+
+
+@pytest.fixture
+async def shop(swarm, trace):
+    """Two replicas of ``web``, and ``db`` with its data on ``HOME``. Returns their specs."""
+    await docker(swarm, "network create -d overlay --attachable --subnet 10.9.0.0/24 --label team=shop back")
+    await swarm.create_db("--network name=back,alias=database")
+    await swarm.create("web", "--replicas 2 --network name=back,alias=www")
+    return specs(swarm)
+
+
+def network(swarm, name="back"):
+    return next((each for each in swarm.world.networks.values() if each["Name"] == name), None)
+
+
+def specs(swarm, key="Spec"):
+    """With the names of the networks in place of their IDs."""
+    result = {each["Spec"]["Name"]: copy.deepcopy(each.get(key)) for each in swarm.world.services.values()}
+    for spec in result.values():
+        for attachment in spec["TaskTemplate"].get("Networks", ()):
+            attachment["Target"] = swarm.world.networks[attachment["Target"]]["Name"]
+        spec["TaskTemplate"].setdefault("Placement", {})
+    return result
+
+
+def networks_of_running_tasks(swarm):
+    running = [
+        task for task in swarm.world.tasks.values() if task["Status"]["State"] == task["DesiredState"] == "running"
+    ]
+    return [{each["Network"]["ID"] for each in task.get("NetworksAttachments", ())} for task in running]
+
+
+def assert_settled(swarm, shop, mtu):
+    back = network(swarm)
+    assert (back["Options"].get(MTU), back["Labels"], back["Attachable"]) == (mtu, {"team": "shop"}, True)
+    assert back["IPAM"]["Config"][0]["Subnet"] == "10.9.0.0/24"
+    assert specs(swarm) == shop
+    assert networks_of_running_tasks(swarm) == [{back["Id"]}] * 3
+    assert (swarm.nodes(), swarm.data(), swarm.data(OTHER)) == ([HOME], OLD, None)
+    assert (network(swarm, TEMPORARY), swarm.records(), swarm.locks()) == (None, [], set())
+
+
+def set_network(swarm, name, target):
+    """Does what a deploy of the unchanged file would."""
+
+    def change(spec):
+        spec["TaskTemplate"]["Networks"] = [{"Target": target["Id"], "Aliases": ["www"]}]
+
+    swarm.edit(name, change)
+
+
+async def test_running_tasks_always_share_a_network_and_keep_all_else(swarm, shop):
+    def look():
+        apart.extend(pair for pair in combinations(networks_of_running_tasks(swarm), 2) if pair[0].isdisjoint(pair[1]))
+        running_web.append(len(swarm.nodes("web")))
+
+    apart, running_web = [], []
+    swarm.when(look, None)
+    result = await swarm.do(UPDATE)
+    assert result.text == "back was recreated: MTU default → 1400. A trace across it passes."
+    assert (apart, min(running_web)) == ([], 1)
+    assert_settled(swarm, shop, "1400")
+    assert specs(swarm, "PreviousSpec") == shop  # a rollback does not need the temporary network
+
+
+async def test_the_plan_shows_each_restart_and_the_compose_line(swarm, trace):
+    await docker(swarm, "network create -d overlay --label com.docker.stack.namespace=shop shop_back")
+    await swarm.create_db("--network shop_back")
+    await swarm.create("web", "--replicas 3 --network shop_back --label traefik.swarm.network=shop_back")
+    await swarm.create("burst", "--replicas 2 --update-parallelism 0 --network shop_back")
+    await swarm.create("idle", "--replicas 0 --network shop_back")
+    plan = (await swarm.plan("update-network --subnet 10.7.0.0/24 shop_back")).plan
+    assert {row.name: (row.after, row.note) for row in plan.rows} == {
+        "db": ("2 restarts", "down each time; stays with its data"),
+        "web": ("4 rolling updates", "2 stay up"),
+        "burst": ("4 rolling updates", "down each time"),
+        "idle": ("stays stopped", ""),
+    }
+    assert dict(plan.facts)["Compose"] == "networks: {back: {ipam: {config: [{subnet: 10.7.0.0/24}]}}}"
+    assert "A label of web names shop_back" in " ".join(plan.all_warnings)
+
+
+@pytest.mark.parametrize("flags", ["--update-order start-first", f"--constraint node.hostname=={HOME}"])
+async def test_a_database_never_runs_twice_and_is_guarded(swarm, trace, flags):
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create_db(f"--network back {flags}")
+    writers = []
+    swarm.when(lambda: writers.append(sum(task["Status"]["State"] == "running" for task in swarm.tasks())), None)
+    prepared = await swarm.plan(UPDATE)
+    await swarm.do(prepared)
+    assert (max(writers), swarm.nodes()) == (1, [HOME])
+    assert "tables against a prune" in dict(prepared.plan.facts)["guards"]
+
+
+async def test_an_unused_network_is_only_recreated(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    result = await swarm.do("update-network --attachable back")
+    assert network(swarm)["Attachable"]
+    assert "Whether it carries traffic is unknown" in result.text
+    assert f"creating {TEMPORARY}" not in swarm.steps
+
+
+async def test_the_same_settings_change_nothing(swarm, shop):
+    assert (await swarm.plan("update-network --attachable --subnet 10.9.0.0/24 back")).compiled.writes == ()
+
+
+async def test_what_cannot_work_is_refused(swarm, shop):
+    await docker(swarm, "network create -d overlay --subnet 10.8.0.0/24 front")
+    for line, why in {
+        "--mtu 1400 nothing": "network nothing not found",
+        "--mtu 1400 ingress": "carries the published ports",
+        "--mtu 1400 bridge": "only an overlay can be updated",
+        "--mtu big back": "big is not a valid MTU",
+        "--subnet 10.8.0.0/25 back": "overlaps 10.8.0.0/24 of network front",
+        "--subnet 10.7.0.0/29 back": "10.7.0.0/29 has 5 addresses",
+        "--gateway 10.1.1.1 back": "no matching subnet for gateway",
+    }.items():
+        assert why in await swarm.refusal(f"update-network {line}")
+    await docker(swarm, f"network create -d overlay {TEMPORARY}")
+    assert f"has created {TEMPORARY}" in await swarm.refusal(UPDATE)
+
+
+@pytest.mark.parametrize("flags", ["--mode replicated-job", "--restart-condition none"])
+async def test_a_finished_migration_is_not_run_again(swarm, shop, flags):
+    await swarm.create("migrate", f"--network back {flags}")
+    swarm.finish("migrate")
+    swarm.settle()
+    assert "networks of migrate would run it again" in await swarm.refusal(UPDATE)
+
+
+async def test_a_paused_update_is_not_resumed(swarm, shop):
+    service = swarm.world.find("service", "web")
+    service["UpdateStatus"] = {"State": "paused"}
+    swarm.world.changed("service", service)
+    assert "this would resume it" in await swarm.refusal(UPDATE)
+
+
+async def test_a_trace_that_fails_only_on_the_new_network_undoes_it_before_the_database_moves(swarm, shop, trace):
+    trace.side_effect = lambda *_: (
+        Reachability(fault="mtu", message="Too big.") if network(swarm, TEMPORARY) else PASSES
+    )
+    result = await swarm.run(UPDATE)
+    assert "The trace on the new network failed: Too big. back has its old settings." in result.text
+    assert f"removing {TEMPORARY} from web" not in swarm.steps[: swarm.steps.index("undoing the completed steps")]
+    assert_settled(swarm, shop, None)
+
+
+async def test_a_fault_that_was_there_before_is_reported_but_undoes_nothing(swarm, shop, trace):
+    trace.return_value = Reachability(fault="vxlan-blocked", message="A firewall drops it.")
+    result = await swarm.run(UPDATE)
+    assert (result.ok, "The trace fails as it did before" in result.text) == (False, True)
+    assert_settled(swarm, shop, "1400")
+
+
+@pytest.mark.parametrize("step", [f"adding {TEMPORARY}", "starting db", "creating back", f"removing {TEMPORARY} from"])
+async def test_a_cancellation_restores_the_old_network(swarm, shop, step):
+    swarm.when(step, cancel)
+    assert "back has its old settings" in (await swarm.run(UPDATE)).text
+    assert_settled(swarm, shop, None)
+
+
+@pytest.mark.parametrize("step", ["starting db", "removing back from web", "adding back to web"])
+async def test_a_deploy_meanwhile_is_caught_up_with(swarm, shop, step):
+    swarm.when(step, lambda: set_network(swarm, "web", network(swarm)))
+    await swarm.do(UPDATE)
+    assert_settled(swarm, shop, "1400")
+
+
+async def test_it_gives_up_if_someone_keeps_deploying(swarm, shop):
+    def deploy():
+        if swarm.steps[-1] == "removing back from web" or "undoing the completed steps" in swarm.steps:
+            return False
+        if swarm.spec("web")["TaskTemplate"]["Networks"][0]["Target"] != network(swarm)["Id"]:
+            set_network(swarm, "web", network(swarm))
+
+    swarm.when("tracing", lambda: swarm.when(deploy, None))
+    assert "Someone keeps changing the services" in (await swarm.run(UPDATE)).text
+    assert_settled(swarm, shop, None)
+
+
+async def test_a_service_that_the_plan_did_not_name_is_not_touched(swarm, shop):
+    await swarm.create("late")
+    swarm.when("stopping db", lambda: set_network(swarm, "late", network(swarm)))
+    swarm.when("starting db", lambda: versions.append(swarm.world.find("service", "late")["Version"]["Index"]))
+    versions = []
+    assert "Someone has added late to back" in (await swarm.run(UPDATE)).text
+    assert swarm.world.find("service", "late")["Version"]["Index"] == versions[0]
+
+
+async def test_a_prune_of_the_vacated_network_does_no_harm(swarm, shop):
+    swarm.when(lambda: swarm.steps[-1:] == ["removing back"], lambda: swarm.world.networks.pop(network(swarm)["Id"]))
+    await swarm.do(UPDATE)
+    assert_settled(swarm, shop, "1400")
+
+
+async def test_a_network_that_was_recreated_since_the_plan_is_left_alone(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    prepared = await swarm.plan(UPDATE)
+    await docker(swarm, "network rm back")
+    await docker(swarm, "network create -d overlay back")
+    theirs = network(swarm)["Id"]
+    assert "has been removed or recreated since this was planned" in (await swarm.run(prepared)).text
+    assert network(swarm)["Id"] == theirs
+
+
+async def test_a_service_that_fails_on_the_temporary_network_undoes_it(swarm, shop):
+    swarm.when(f"adding {TEMPORARY}", lambda: swarm.world.failing.append(("nginx", 1, "broken")))
+    swarm.when("undoing", swarm.world.failing.clear)
+    assert "Swarm has paused the update of web" in (await swarm.run(UPDATE)).text
+    assert_settled(swarm, shop, None)
+
+
+async def test_a_full_network_is_left_without_a_task_on_both(swarm, trace):
+    await docker(swarm, "network create -d overlay --subnet 10.9.0.0/29 back")
+    await swarm.create("web", "--replicas 2 --network back")
+    prepared = await swarm.plan("update-network --subnet 10.9.0.0/24 back")
+    assert "too few free addresses" in " ".join(prepared.plan.all_warnings)
+    await swarm.do(prepared)
+    assert f"adding {TEMPORARY} to web" not in swarm.steps
+    assert len(swarm.nodes("web")) == 2
+
+
+@pytest.mark.parametrize("undo", [False, True])
+@pytest.mark.parametrize("first", [0, *(pytest.param(number, marks=pytest.mark.slow) for number in range(1, 7))])
+async def test_it_survives_a_kill_at_each_point(swarm, shop, undo, first):
+    for point in count(first + 1, 7):
+        events = count(1)
+        before = network(swarm)["Options"].get(MTU)
+        mtu = str(1300 + point)
+        swarm.when(lambda events=events, point=point: next(events) == point, kill)
+        if await swarm.run(f"update-network --mtu {mtu} back") is not None:
+            break
+        is_undone = undo and not swarm.saved["committed"]
+        result = await swarm.recover(undo=is_undone)
+        assert result.ok, (point, result.text)
+        assert_settled(swarm, shop, before if is_undone else mtu)
+    assert point > 30
