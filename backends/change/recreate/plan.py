@@ -189,8 +189,9 @@ async def _stopping(services: Sequence[Service], inspector: Inspector, cluster: 
 
 
 def _is_full(network: Network, rolling: Sequence[Service], snapshot: Snapshot) -> bool:
+    """A new task needs an address, and so may the load balancer on its node."""
     free = relations(snapshot).addresses(network).free
-    return not network.subnets or (free is not None and free < len(rolling))
+    return not network.subnets or (free is not None and free < 2 * len(rolling))
 
 
 def _temporary_subnet(old: Settings, new: Settings, snapshot: Snapshot, routes: Sequence[SubnetRoute]) -> str:
