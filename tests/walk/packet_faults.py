@@ -212,7 +212,7 @@ FAULTS = {
         M,
         "docker network create -d overlay --ipv6 --subnet 10.31.0.0/24 --subnet fd00:31::/64 dual; "
         f"{_SERVICE} --update-monitor=1s --name dual --network dual $BOX; sleep 1",
-        "docker service rm dual; sleep 2; docker network rm dual dual-2",
+        "docker service rm dual; sleep 2; docker network rm dual",
         "no-addresses",
         "IPv6",
     ),

@@ -16,6 +16,7 @@ from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.relay import slow
 from tests.lab.spec import REPOSITORY
+from tests.walk.fix_lab import confirmed
 from tests.walk.packet_faults import DB, FAULTS, HEALTHY, MESH, M, W
 from tests.walk.packet_lab import packet_lab
 from tests.walk.test_headless_walk import objects
@@ -60,11 +61,11 @@ def test_fault_is_named_and_its_fix_works(bench, name):
         assert (report["verdict"], report["cause"]) == ("blocked", fault.cause), text
         assert [hop["result"] for hop in report["hops"]].count("fail") == 1, text
         assert fault.names in text, text
-        is_for_managers = report["fix"].startswith(("docker network create -d overlay", "docker service "))
+        is_for_managers = report["fix"].startswith(("docker network create -d overlay", "docker service ", "dnet-tui "))
         assert report["fix_on"] in (("",) if is_for_managers else (fault.node, *(() if fault.fixed else ("",)))), text
         assert bool(report["fix"]) == fault.fixed, text
         if fault.fixed:
-            bench.run(fault.node, report["fix"])
+            bench.run(fault.node, confirmed(report["fix"]))
             after = bench.trace(fault.ends)
             assert after["verdict"] == "reached", text + json.dumps(after, indent=1, ensure_ascii=False)
     finally:

@@ -8,23 +8,23 @@ FAULTS = {
     "full": ServiceFault(
         f"{_SMALL}; serve xapp worker1 --update-parallelism 0 --network xnet $BOX; docker service scale -d xapp=5",
         "network-full",
-        "--network-add name=xnet-2",
+        "update-network --subnet",
         "xnet (10.68.0.0/29)",
     ),
     "no-virtual-ip": ServiceFault(
         f"{_SMALL}; for n in 1 2 3 4 5; do create --name x$n --replicas 0 --network xnet $BOX; done; "
         "app --network xnet $BOX",
         "network-full",
-        "--network-add name=xnet-2",
+        "update-network --subnet",
     ),
     "none-for-the-node": ServiceFault(
         f"{_SMALL}; for n in 1 2 3; do create --name x$n --replicas 0 --network xnet $BOX; done; "
         "app --network xnet $BOX",
         "network-full",
-        "--network-add name=xnet-2",
+        "update-network --subnet",
     ),
     "overlap": ServiceFault(
-        f"{_SMALL}; {_SMALL}b; app --network xnetb $BOX", "no-subnet", "--network-rm xnetb", "xnetb"
+        f"{_SMALL}; {_SMALL}b; app --network xnetb $BOX", "no-subnet", "update-network --subnet", "xnetb"
     ),
     "ingress": ServiceFault(
         _NEW_INGRESS + "; serve xapp worker1 -p 8099:80 --replicas 4 $BOX; sleep 3",

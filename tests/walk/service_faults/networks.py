@@ -22,7 +22,7 @@ FAULTS = {
     "overlap": ServiceFault(
         (W, "docker network create --subnet 10.78.0.0/24 xlocal", M, f"{_OVERLAY} --subnet 10.78.0.0/24; {_APP}"),
         "node-subnet-overlap",
-        "--network-add",
+        "update-network --subnet",
         "xlocal",
         undo=(W, "docker network rm xlocal"),
     ),

@@ -114,15 +114,15 @@ def test_working_overlay_overrides_blocked_data_port() -> None:
     ("mtus", "fix"),
     [
         ({"two": 1400}, "ip link set eth0 mtu 1500"),
-        ({"one": 9000}, ""),
-        ({}, ""),
+        ({"one": 9000}, "dnet-tui update-network --mtu 1350 back"),
+        ({}, "dnet-tui update-network --mtu 1350 back"),
     ],
 )
 def test_mtu_fault_names_the_smaller_interface(mtus: dict[str, int], fix: str) -> None:
     (fault,) = faults(view(mtus), measured({}, large=frozenset({"two"})))
     assert cause_and_location(fault) == (FaultCause.MTU, FaultLocation("two"))
     assert str(fault.fix) == fix
-    assert fix or fault.evidence[-1].endswith("--opt com.docker.network.driver.mtu=1350")
+    assert ("front may need the same MTU" in fault.evidence) == fix.startswith("dnet-tui")
     assert "packets of 1450 bytes are lost, 1350 bytes pass" in fault.evidence
 
 
