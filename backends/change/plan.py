@@ -382,7 +382,7 @@ def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
     """
     if effects and all(effect.missing for effect in effects):
         return Undo()
-    kinds = {effect.kind for effect in effects if effect.certain}
+    kinds = {effect.kind for effect in effects if effect.certain and effect.action is not Action.CHANGE}
     if {"container", "task"} <= kinds and not any((e.action, e.kind) == (Action.CREATE, "service") for e in effects):
         return Undo.impossible("the swarm does not reuse a task's container")
     if undo.request is None:

@@ -237,10 +237,10 @@ def _rows(state: RecreateState, services: Sequence[Service], snapshot: Snapshot)
         else:
             yield ServiceRow(service.name, now, rolling_updates, "down each time", RiskLevel.STOPS)
     for container in state.containers:
-        now = "running" if container.is_running else "stopped"
-        note = f"container on {snapshot.node_name(container.node)}"
+        now = "container" if container.is_running else "stopped container"
+        note = f"on {snapshot.node_name(container.node)}"
         if container.is_running:
-            note += "; its connections break"
+            note += "; open connections break"
         yield ServiceRow(container.name, now, "reconnected twice", note)
 
 
@@ -324,12 +324,12 @@ def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | Non
         return PlanSummary(title, (f"{request.name} already has these settings; nothing changes.",), action="Update")
     how = _HOW if state.has_members else "Nothing uses it, so it is removed and created again."
     facts = list(settings.differences(state.old, state.new))
+    if entry := wording.compose_entry(state):
+        facts.append(("Compose", entry))
     if state.has_members:
         facts.append(("temporary", f"{state.temporary.name}, {listing(state.temporary.subnets)}"))
         facts += users.downtime_facts(state.stopping, snapshot)
         facts.append(("on error", "the old network is restored, also if a trace fails"))
-    if entry := wording.compose_entry(state):
-        facts.append(("Compose", entry))
     return PlanSummary(title, (how,), action="Update", facts=tuple(facts), rows=state.rows)
 
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from backends.change.cli.flag_error import FlagError
+from backends.change.cli.flags import Section
 from backends.change.network.plan import after_remove
 from backends.change.network.requests import NetworkCreate, NetworkRemove
+from backends.change.recreate.requests import NetworkUpdate
 from backends.change.recreate.settings import Settings, update_request
 from backends.change.request import Request
 from backends.model import Key, Network, Snapshot
@@ -20,7 +22,11 @@ from tui.forms.values import values_of
 from tui.text.span import Line
 
 _HIDDEN = create.KIND_FLAGS - {"attachable", "internal"} | {"ipv4", "ipam-driver", "ipam-opt"}
-_EXTRA = tuple(flag for flag in create.EXTRA if flag.name in ("encrypted", "mtu"))
+_KEEP = "keep-addresses"
+_EXTRA = (
+    *(flag for flag in create.EXTRA if flag.name in ("encrypted", "mtu")),
+    replace(NetworkUpdate.flags[_KEEP], section=Section.ADDRESSES),
+)
 _FIELDS = {*NetworkCreate.flags, "encrypted", "mtu"} - _HIDDEN
 
 
@@ -47,7 +53,8 @@ def _without_old(view: FormView) -> Snapshot:
 
 
 def _to_flags(values: Values) -> Values:
-    return {**create.to_flags(values), "driver": ("overlay",)}
+    flags = {name: texts for name, texts in create.to_flags(values).items() if name != _KEEP}
+    return flags | {"driver": ("overlay",)}
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
@@ -58,7 +65,8 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     new = replace(Settings.of_request(request), ipam=old.ipam)
     if old.subnets and not new.subnets:
         return (FlagError("The network needs a subnet.", "subnet", suggestion=f"keep {old.subnets[0]}"),)
-    return update_request(old, new)
+    update = update_request(old, new)
+    return update.with_flag(_KEEP) if view.text(_KEEP) == "true" else update
 
 
 def _impact(view: FormView) -> Line | None:
