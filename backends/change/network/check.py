@@ -350,7 +350,7 @@ def attachable_advice(network: Network) -> str:
     """Says how to let standalone containers join a swarm network."""
     if network.ingress or network.driver != "overlay":
         return "use a network created with --attachable"
-    command = command_line("dnet-tui network update --attachable", network.name)
+    command = command_line("dnet-tui update-network --attachable", network.name)
     return f"to change that, press E on the network, or run {command}"
 
 

@@ -18,7 +18,7 @@ from backends.util.errors import BackendError, Unreachable
 _LOGIN = "log in with :login or docker login"
 _NAME_OR_LOGIN = f"check the image name; for a private image, {_LOGIN}"
 _TAG = "use a tag that exists in the registry"
-_ATTACHABLE = "to change that, press E on the network, or run dnet-tui network update --attachable NAME"
+_ATTACHABLE = "to change that, press E on the network, or run dnet-tui update-network --attachable NAME"
 #: (engine error pattern, flag or argument, our message or empty for the engine's, suggested fix).
 #: The patterns match engines 20.10 to 29.7.
 _TABLE: tuple[tuple[str, str, str, str], ...] = (

@@ -103,7 +103,7 @@ async def test_planning_asks_the_nodes_who_has_the_address(address: str, holder:
 
 @pytest.mark.parametrize("line", ["run --network app x", "network connect app box"])
 def test_a_network_for_services_only_can_be_made_attachable(line: str) -> None:
-    assert "dnet-tui network update --attachable app" in check(request_of(line), world())[0].suggestion
+    assert "dnet-tui update-network --attachable app" in check(request_of(line), world())[0].suggestion
 
 
 def test_the_container_of_a_finished_task_does_not_use_a_network() -> None:
