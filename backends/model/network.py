@@ -96,6 +96,11 @@ class Network(Value, frozen=True, kw_only=True):
         return self.scope == "swarm"
 
     @property
+    def is_overlay(self) -> bool:
+        """An overlay that Swarm could not allocate reports no driver, and no options."""
+        return self.driver == "overlay" or (self.is_swarm and not self.driver)
+
+    @property
     def encrypted(self) -> bool:
         """True if the overlay network's traffic is encrypted with IPsec.
 

@@ -56,6 +56,8 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
         return Compiled(request, ())
     routes = (await cluster.routes.fetch()).routes
     warnings = _check_settings(request, new, network, snapshot, CheckContext(env, routes))
+    if not network.driver:
+        warnings.append(f"Swarm hides the driver options of {network.name}, such as encrypted. Give them again.")
     services = relations(snapshot).services_on(network)
     for service in services:
         _check_service(service, snapshot)
@@ -96,7 +98,7 @@ def _overlay_named(name: str, snapshot: Snapshot) -> Network:
         raise refuse(f"network {name} not found", "NETWORK", did_you_mean(name, known))
     if network.ingress:
         raise refuse(f"{name} carries the published ports", "NETWORK", "replace it in the UI, with :ingress")
-    if network.driver != "overlay":
+    if not network.is_overlay:
         hint = "create another network, connect its containers to that, and remove this one"
         raise refuse(f"{name} is a {network.driver} network, and only an overlay can be updated", "NETWORK", hint)
     temporary = settings.temporary_name(network.name)

@@ -31,7 +31,7 @@ def with_settings(
     """Adds a fix that gives ``network`` another subnet or MTU. Docker's built-in networks get none."""
     if network.ingress or network.name in ("bridge", "docker_gwbridge"):
         return fault
-    if network.driver not in ("overlay", ""):
+    if not network.is_overlay:
         return _with_copy(fault, snapshot, network, subnet, mtu)
     flags = ["--subnet", subnet] if subnet else ["--mtu", str(mtu)]
     if snapshot.networks.get(network.id, network).ipv6 and not network.ipv6:

@@ -47,7 +47,7 @@ def _editable(context: ActionContext) -> Applies:
     network = selected(context)
     if not isinstance(network, Network):
         return "the network no longer exists"
-    if network.driver != "overlay":
+    if not network.is_overlay:
         return f"only an overlay can be edited: create another network, and move the containers of {network.name} there"
     return needs_manager(context)
 

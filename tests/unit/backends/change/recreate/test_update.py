@@ -130,6 +130,15 @@ async def test_an_unused_network_is_only_recreated(swarm, trace):
     assert f"creating {TEMPORARY}" not in swarm.steps
 
 
+async def test_an_overlay_that_got_no_subnet_can_be_given_one(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    network(swarm).update(Driver="", Options={}, IPAM={"Driver": "", "Config": []})
+    prepared = await swarm.plan("update-network --subnet 10.7.0.0/24 back")
+    assert "hides the driver options of back" in " ".join(prepared.plan.all_warnings)
+    await swarm.do(prepared)
+    assert network(swarm)["Driver"] == "overlay"
+
+
 async def test_the_same_settings_change_nothing(swarm, shop):
     assert (await swarm.plan("update-network --attachable --subnet 10.9.0.0/24 back")).compiled.writes == ()
 
