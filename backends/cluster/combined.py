@@ -51,7 +51,7 @@ from backends.util.errors import Disconnected, NotFound, TimedOut, Unreachable
 if TYPE_CHECKING:
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
-    from backends.model.reachability import Reachability
+    from backends.model.reachability import TraceOutcome
     from backends.nodes.cluster_api import RouteSource
     from backends.nodes.metrics.collectors import Collectors
     from backends.nodes.probe.probes import NodeProbePool, OneShotTasks
@@ -131,7 +131,7 @@ class EngineCluster:
 
         return {one.key.id: one.known for one in await diagnose_services(self, service_ids, connects=connects)}
 
-    async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> Reachability:
+    async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
         from backends.diagnosis.trace.reachability import reachability
 
         return await reachability(self, snapshot, source, address)

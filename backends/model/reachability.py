@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model.base import Value
 
 
-class Reachability(Value, frozen=True, kw_only=True):
+class TraceOutcome(Value, frozen=True, kw_only=True):
     """The result is unknown if it is neither reached nor has a fault."""
 
     is_reached: bool = False

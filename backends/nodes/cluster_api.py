@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from backends.model.ip_routes import KnownRoutes
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
-    from backends.model.reachability import Reachability
+    from backends.model.reachability import TraceOutcome
     from backends.nodes.probe.probes import NodeProbePool
     from backends.state.traffic.connections import ConnectionTable
 
@@ -214,7 +214,7 @@ class Cluster(Protocol):
         Without ``connects``, it neither logs in to a node nor starts the relay service.
         """
 
-    async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> Reachability:
+    async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
         """Runs a trace from a task of ``snapshot`` to an address. Raises nothing."""
 
     async def read_storage(

@@ -8,10 +8,10 @@ from dataclasses import replace
 from backends.change.network import subnets
 from backends.change.network.compile import new_endpoint
 from backends.change.predict.inspector import Inspector
-from backends.change.recreate.state import AttachedContainer, RecreateRun
+from backends.change.recreate.state import MemberContainer, RecreateRun
 from backends.change.run.reaching import reach
 from backends.change.steps import ApiCall, filters, inspect, query, segment
-from backends.model import Container, Kind, LinkState, Network
+from backends.model import Container, Kind, LinkState, Network, Node
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
 from backends.nodes.cluster_api import Cluster
@@ -36,22 +36,22 @@ def connected_nodes(cluster: Cluster) -> set[str]:
     return {snapshot.node_id, *(id for id, link in snapshot.links.items() if id and link.state is LinkState.LIVE)}
 
 
-async def find(network: Network, node_ids: Iterable[str], cluster: Cluster) -> tuple[AttachedContainer, ...]:
+async def find(network: Network, node_ids: Iterable[str], cluster: Cluster) -> tuple[MemberContainer, ...]:
     """Includes the stopped ones, which remember the network's ID and could not start again."""
-    found = []
+    members = []
     for node_id, engine in (await reach(cluster, node_ids)).items():
         for container in await engine.list(Kind.CONTAINER):
             if not isinstance(container, Container) or container.task_id:
                 continue
             if any(attachment.is_on(network.id, network.name) for attachment in container.networks):
                 endpoint = await _endpoint(engine, container.id, network)
-                found.append(_attached(container, node_id, endpoint or {}))
-    return tuple(sorted(found, key=lambda container: container.name))
+                members.append(_attached(container, node_id, endpoint or {}))
+    return tuple(sorted(members, key=lambda container: container.name))
 
 
-def _attached(container: Container, node_id: str, endpoint: Spec) -> AttachedContainer:
+def _attached(container: Container, node_id: str, endpoint: Spec) -> MemberContainer:
     fixed = as_object(endpoint.get("IPAMConfig"))
-    return AttachedContainer(
+    return MemberContainer(
         id=container.id,
         name=container.name,
         node=node_id,
@@ -76,7 +76,7 @@ def within(addresses: Iterable[str], subnet_texts: Iterable[str]) -> tuple[str, 
     return tuple(text for text, address in parsed.items() if address and any(address in subnet for subnet in ranges))
 
 
-def without_guesses(container: AttachedContainer, ip_ranges: Sequence[str]) -> AttachedContainer:
+def without_guesses(container: MemberContainer, ip_ranges: Sequence[str]) -> MemberContainer:
     """While a container runs, Docker also reports an address that Swarm has chosen as a fixed one.
 
     Making that one fixed would keep the container from starting once a task has taken it.
@@ -89,7 +89,7 @@ def without_guesses(container: AttachedContainer, ip_ranges: Sequence[str]) -> A
     return replace(container, fixed_addresses=certain, unclear_addresses=unclear)
 
 
-def connect_call(container: AttachedContainer, network: str, addresses: Iterable[str] = ()) -> ApiCall:
+def connect_call(container: MemberContainer, network: str, addresses: Iterable[str] = ()) -> ApiCall:
     """It names the network, because a stopped container stores whatever it is given."""
     endpoint = new_endpoint(
         IPAMConfig={"IPv6Address" if ":" in address else "IPv4Address": address for address in addresses},
@@ -101,13 +101,13 @@ def connect_call(container: AttachedContainer, network: str, addresses: Iterable
     return ApiCall("POST", f"/networks/{segment(network)}/connect", body, timeout=_CONNECT_TIMEOUT)
 
 
-def disconnect_call(container: AttachedContainer, network: str) -> ApiCall:
+def disconnect_call(container: MemberContainer, network: str) -> ApiCall:
     return ApiCall("POST", f"/networks/{segment(network)}/disconnect", {"Container": container.id, "Force": False})
 
 
 async def join(run: RecreateRun, source: Network, target: Network) -> None:
     """Connects those that are on ``source`` to ``target`` too."""
-    for container in run.state.containers:
+    for container in await _reachable(run):
         engine = await run.cluster.engine_at(container.node)
         is_on_source = await _endpoint(engine, container.id, source) is not None
         if is_on_source and await _endpoint(engine, container.id, target) is None:
@@ -115,7 +115,7 @@ async def join(run: RecreateRun, source: Network, target: Network) -> None:
             await _connect(run, container, target)
 
 
-async def _connect(run: RecreateRun, container: AttachedContainer, target: Network) -> None:
+async def _connect(run: RecreateRun, container: MemberContainer, target: Network) -> None:
     addresses = within(container.fixed_addresses, target.subnets)
     try:
         await run.send(connect_call(container, target.name, addresses), node=container.node)
@@ -127,6 +127,16 @@ async def _connect(run: RecreateRun, container: AttachedContainer, target: Netwo
 
 
 async def leave(run: RecreateRun, source: Network) -> None:
-    for container in run.state.containers:
+    for container in await _reachable(run):
         if await _endpoint(await run.cluster.engine_at(container.node), container.id, source) is not None:
             await run.send(disconnect_call(container, source.name), node=container.node)
+
+
+async def _reachable(run: RecreateRun) -> list[MemberContainer]:
+    """Leaves out those on nodes that are down, which must not keep the services from returning."""
+    nodes = await run.cluster.engine.list(Kind.NODE)
+    ready = {node.id for node in nodes if isinstance(node, Node) and node.state == "ready"}
+    for container in run.state.containers:
+        if container.node not in ready:
+            run.warn(f"The node of {container.name} is down. Connect it to {run.state.name} again when it is back.")
+    return [container for container in run.state.containers if container.node in ready]

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from backends.change.maintenance import steps
+from backends.change.overrides.interference import scale_warning
 from backends.change.overrides.override import holder
 from backends.change.recreate import containers
 from backends.change.recreate.attachments import is_on, joined, moved
@@ -17,10 +18,11 @@ from backends.change.recreate.state import RecreateRun
 from backends.change.run.identity import digest
 from backends.change.transfer import downtime
 from backends.change.transfer.users import DataUsers, ServiceUser
-from backends.model import Network, Service, Snapshot, Task
-from backends.model.spec import Spec
+from backends.model import STOPPED_LABEL, Network, Service, Snapshot, Task
+from backends.model.spec import Spec, nested, replicas
 from backends.state.relations import relations
 from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from backends.util.wording import duration, listing, plural
 
 #: A crossing has four stages. More are needed only if someone else updates the services meanwhile.
@@ -35,7 +37,7 @@ class Crossing:
     source: Network
     target: Network
     is_undo: bool = False
-    """True to go on although a service is not healthy."""
+    """True to go on although a service is not healthy. A failed update still ends it, with all on a shared network."""
     once_joined: Callable[[], Awaitable[object]] | None = None
     """Called when the rolling services are on both networks, and nothing has left ``source``."""
 
@@ -43,10 +45,10 @@ class Crossing:
         """Raises ``BackendError``."""
         run = self.run
         once_joined = self.once_joined
-        await self._members()
-        await containers.join(run, self.source, self.target)
         if run.resumed or self.is_undo:
             await self._catch_up()
+        await self._members()
+        await containers.join(run, self.source, self.target)
         for _ in range(_MAX_STAGES):
             await run.locks.confirm()
             members = await self._members()
@@ -69,7 +71,8 @@ class Crossing:
         """An interruption may have left a service stopped, or a rolling update under way."""
         run = self.run
         specs = {user: await run.spec(user.id) for user in run.state.stopping.services}
-        await self._start([user for user, spec in specs.items() if holder(spec) and not is_on(spec, self.source)])
+        moved_users = [user for user, spec in specs.items() if holder(spec) and not is_on(spec, self.source)]
+        await self._start([self._with_present_count(user, specs[user]) for user in moved_users])
         if not self.is_undo:
             await self._await_update(set(run.state.rolling) & set(run.state.written))
 
@@ -86,7 +89,7 @@ class Crossing:
         members = relations(snapshot).services_on(self.source)
         if strangers := [service.name for service in members if service.id not in self.run.state.service_ids]:
             message = f"Someone has added {listing(strangers)} to {self.source.name}, which the plan did not show."
-            raise BackendError(message)
+            raise BackendError(message, hint="Take it off that network, or remove it.")
         return members
 
     async def _update(
@@ -94,11 +97,21 @@ class Crossing:
     ) -> None:
         run = self.run
         ids = {service.id for service in services}
+        for service in services:
+            await self._require_safe_update(service)
         self._note_written(ids)
         run.progress(f"{doing} {listing([service.name for service in services])}")
         for service in services:
             await run.update_service(service.id, lambda spec: change(spec, self.source, self.target))
         await self._await_update(ids)
+
+    async def _require_safe_update(self, service: Service) -> None:
+        if service.id in self.run.state.idle_with_data and service.replicas:
+            message = f"Someone has started {service.name}, and an update could separate it from its data."
+            raise BackendError(message, hint="Scale it to 0.")
+        if is_paused_by_others(await self.run.service(service.id)):
+            message = f"Someone's update of {service.name} is paused, and another update would resume it."
+            raise BackendError(message, hint=f"Fix it, or run {command_line('docker service rollback', service.name)}.")
 
     def _note_written(self, ids: Collection[str]) -> None:
         self.run.try_save(written=tuple(sorted({*self.run.state.written, *ids})))
@@ -108,6 +121,7 @@ class Crossing:
         run = self.run
         users = [user for user in run.state.stopping.services if user.id in member_ids]
         specs = {user.id: await run.spec(user.id) for user in users}
+        users = [self._with_present_count(user, specs[user.id]) for user in users]
         self._note_written(specs)
         not_held = [replace(user, digest=digest(specs[user.id])) for user in users if not holder(specs[user.id])]
         await downtime.stop(run, DataUsers(tuple(not_held)))
@@ -117,6 +131,14 @@ class Crossing:
             await downtime.hold(run, user, partial(moved, source=self.source, target=self.target))
         await self._start(users)
         await self._await_tasks(specs)
+
+    def _with_present_count(self, user: ServiceUser, spec: Spec) -> ServiceUser:
+        """One that someone has scaled to 0 stays so. More replicas would start on the same data."""
+        count = replicas(spec) or 0
+        if count > (user.replicas or 0):
+            self.run.warn(scale_warning(user.name, count, user.replicas or 0))
+        is_scaled_away = count == 0 and nested(spec, "Labels", STOPPED_LABEL) is None
+        return replace(user, replicas=0) if is_scaled_away else user
 
     async def _start(self, users: Sequence[ServiceUser]) -> None:
         """Those with data go first, since the others may need them."""
@@ -179,6 +201,12 @@ def _failed_updates(services: Iterable[Service], behind: Mapping[str, int]) -> I
 
 def is_paused(service: Service) -> bool:
     return service.update is not None and service.update.state.endswith("paused")
+
+
+def is_paused_by_others(inspected: Spec) -> bool:
+    """A crossing never changes the container's spec."""
+    now, before = (nested(inspected, key, "TaskTemplate", "ContainerSpec") for key in ("Spec", "PreviousSpec"))
+    return nested(inspected, "UpdateStatus", "State") == "paused" and now != before
 
 
 def _occupies_a_node(task: Task, snapshot: Snapshot) -> bool:

@@ -9,6 +9,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, did_you_mean, refuse
 from backends.change.diagnostic import DiagnosticLevel
 from backends.change.effects import Action, PredictedEffect, RiskLevel
+from backends.change.guarding.planning import volumes_in_use, with_unguarded
 from backends.change.maintenance import planning, steps
 from backends.change.maintenance.plan_warnings import missing_health_checks
 from backends.change.names import find_network
@@ -25,20 +26,21 @@ from backends.change.prediction import predicted
 from backends.change.recreate import containers, settings, wording
 from backends.change.recreate.crossing import is_paused
 from backends.change.recreate.requests import NetworkUpdate
-from backends.change.recreate.settings import Settings
-from backends.change.recreate.state import AttachedContainer, RecreateState
+from backends.change.recreate.settings import NetworkSettings
+from backends.change.recreate.state import MemberContainer, RecreateState
 from backends.change.run.procedure import Remaining
 from backends.change.steps import ApiCall, Compiled, Recorder, segment
 from backends.change.transfer import users
 from backends.change.transfer.anonymous import check_anonymous
-from backends.change.transfer.users import DataUsers
+from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.change.verb import CheckContext
 from backends.model import Network, Service, Snapshot
 from backends.model.ip_routes import SubnetRoute
 from backends.model.spec import forced
 from backends.nodes.cluster_api import Cluster
-from backends.state.data.advice import can_leave_data, would_overlap
+from backends.state.data.advice import can_leave_data, data_nodes, is_located, would_overlap
 from backends.state.data.stores import stores_at_risk
+from backends.state.data.writers import written_sharing
 from backends.state.relations import relations
 from backends.state.slots import has_finished
 from backends.util.quoting import command_line
@@ -50,7 +52,7 @@ _HOW = "Docker cannot change a network. Its members move to a temporary one whil
 async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     snapshot = await planning.read_for_plan(inspector, cluster)
     network = _overlay_named(request.name, snapshot)
-    old = Settings.of(network)
+    old = NetworkSettings.of(network)
     new = settings.updated(old, request)
     if new == old:
         return Compiled(request, ())
@@ -67,10 +69,13 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     stopping = await _stopping(services, inspector, cluster)
     stopping_ids = {user.id for user in stopping.services}
     rolling = [service for service in services if service.id not in stopping_ids]
+    volumes = _volumes(stopping, inspector.snapshot)
     state = RecreateState(
         locks=tuple(sorted({f"network {network.name}", *steps.locks_of(services)})),
         nodes=tuple(sorted({container.node for container in attached})),
-        guarded=users.guarded_nodes(stopping, inspector.snapshot),
+        guarded=tuple(volumes),
+        volumes=volumes,
+        idle_with_data=tuple(each.id for each in rolling if each.replicas == 0 and stores_at_risk(each, snapshot)),
         old=old,
         new=new,
         temporary=settings.temporary(old, new, _temporary_subnet(old, new, snapshot, routes)),
@@ -88,7 +93,7 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     warnings += _member_warnings(state, services, snapshot)
     warnings += await users.downtime_warnings(stopping, inspector)
     warnings += await missing_health_checks(_staying_up(rolling, snapshot), inspector)
-    return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
+    return await with_unguarded(Compiled(request, tuple(calls), tuple(warnings), procedure=state), volumes, inspector)
 
 
 def _overlay_named(name: str, snapshot: Snapshot) -> Network:
@@ -109,7 +114,7 @@ def _overlay_named(name: str, snapshot: Snapshot) -> Network:
 
 
 def _check_settings(
-    request: NetworkUpdate, new: Settings, network: Network, snapshot: Snapshot, context: CheckContext
+    request: NetworkUpdate, new: NetworkSettings, network: Network, snapshot: Snapshot, context: CheckContext
 ) -> list[str]:
     """Checks them as ``docker network create`` would be checked without the old network. Returns the warnings."""
     new_network(new.request)
@@ -131,7 +136,7 @@ def _check_settings(
     return warnings
 
 
-def _check_room(new: Settings, network: Network, snapshot: Snapshot) -> None:
+def _check_room(new: NetworkSettings, network: Network, snapshot: Snapshot) -> None:
     """A rolling update needs a spare address for each service."""
     index = relations(snapshot)
     needed = index.addresses(network).used + len(index.services_on(network))
@@ -145,17 +150,21 @@ def _check_room(new: Settings, network: Network, snapshot: Snapshot) -> None:
 
 def _check_service(service: Service, snapshot: Snapshot) -> None:
     refuse_if_held(service)
-    if service.is_job or has_finished(service, snapshot):
+    runs_once = service.restart.condition == "none" and bool(service.desired)
+    if service.is_job or runs_once or has_finished(service, snapshot):
         hint = f"remove it first, with {command_line('docker service rm', service.name)}; a deploy creates it again"
         raise refuse(f"Changing the networks of {service.name} would run it again", "NETWORK", hint)
+    if service.mode.is_global and would_overlap(service, snapshot):
+        hint = f"first run {command_line('docker service update --update-order stop-first', service.name)}"
+        raise refuse(f"An update would start a second task of {service.name} on its data", "NETWORK", hint)
     if is_paused(service):
         hint = f"finish it, or run {command_line('docker service rollback', service.name)}"
         raise refuse(f"The update of {service.name} is paused, and this would resume it", "NETWORK", hint)
 
 
 async def _containers(
-    network: Network, new: Settings, inspector: Inspector, cluster: Cluster
-) -> tuple[AttachedContainer, ...]:
+    network: Network, new: NetworkSettings, inspector: Inspector, cluster: Cluster
+) -> tuple[MemberContainer, ...]:
     if not network.attachable:
         return ()
     running = await containers.running_on(network, inspector)
@@ -182,12 +191,36 @@ def _starts_first(service: Service) -> bool:
 
 
 async def _stopping(services: Sequence[Service], inspector: Inspector, cluster: Cluster) -> DataUsers:
-    """Only those with data must return to their nodes."""
-    snapshot = inspector.snapshot
-    chosen = [service for service in services if _must_stop(service, snapshot)]
-    found = await users.find_users(inspector, cluster, chosen, places=())
-    with_data = {service.id for service in chosen if stores_at_risk(service, snapshot)}
-    return DataUsers(tuple(user if user.id in with_data else replace(user, homes=()) for user in found.services))
+    chosen = [service for service in services if _must_stop(service, inspector.snapshot)]
+    located = await users.find_users(inspector, cluster, chosen, places=())
+    return DataUsers(tuple(_with_homes(user, inspector.snapshot) for user in located.services))
+
+
+def _with_homes(user: ServiceUser, snapshot: Snapshot) -> ServiceUser:
+    """Only one with data must return to its nodes. One that waits for an address has no task to tell which."""
+    service = snapshot.services[user.id]
+    if not stores_at_risk(service, snapshot) and written_sharing(service, snapshot) == "local":
+        return replace(user, homes=())
+    if user.homes:
+        return user
+    nodes = data_nodes(service, snapshot)
+    if can_leave_data(service, snapshot) and (len(nodes) > 1 or not is_located(service, snapshot)):
+        message = f"{service.name} has no running task, and it is unknown which node has its data"
+        raise refuse(message, "NETWORK", "constrain it to that node first")
+    return replace(user, homes=tuple(sorted(nodes)))
+
+
+def _volumes(stopping: DataUsers, snapshot: Snapshot) -> dict[str, tuple[str, ...]]:
+    """Returns the named volumes that a stop leaves unused, by node ID."""
+    tasks = [task for user in stopping.services for task in relations(snapshot).tasks_of(user.id)]
+    volumes = volumes_in_use(tasks, snapshot)
+    for user in stopping.services:
+        if user.was_up:
+            continue
+        names = {data.name for _, data in stores_at_risk(snapshot.services[user.id], snapshot) if data.kind == "volume"}
+        for node_id in user.homes if names else ():
+            volumes.setdefault(node_id, set()).update(names)
+    return {node_id: tuple(sorted(names)) for node_id, names in volumes.items()}
 
 
 def _is_full(network: Network, rolling: Sequence[Service], snapshot: Snapshot) -> bool:
@@ -196,7 +229,9 @@ def _is_full(network: Network, rolling: Sequence[Service], snapshot: Snapshot) -
     return not network.subnets or (free is not None and free < 2 * len(rolling))
 
 
-def _temporary_subnet(old: Settings, new: Settings, snapshot: Snapshot, routes: Sequence[SubnetRoute]) -> str:
+def _temporary_subnet(
+    old: NetworkSettings, new: NetworkSettings, snapshot: Snapshot, routes: Sequence[SubnetRoute]
+) -> str:
     """Left to itself, Swarm might choose the new network's subnet, or one that the nodes route elsewhere."""
     own = [subnet for subnet in map(subnets.read, (*old.subnets, *new.subnets)) if subnet and subnet.version == 4]
     used = [*subnets.used_subnets(snapshot, routes), *(subnets.UsedSubnet(subnet, new.name) for subnet in own)]
@@ -256,6 +291,8 @@ def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot
     new_subnets = state.new.subnets
     if names := [each.name for each in state.containers if containers.within(each.unclear_addresses, new_subnets)]:
         yield f"The address of {listing(names)} may change. If it was set with --ip, add --keep-addresses."
+    if overlapping := [service.name for service in services if would_overlap(service, snapshot)]:
+        yield f"A deploy meanwhile would start a second task on the data of {listing(overlapping)}: it is start-first."
     if routed := [service.name for service in services if state.name in service.labels.values()]:
         yield f"A label of {listing(routed)} names {state.name}: a proxy that reads it may not find it meanwhile."
 
@@ -299,7 +336,7 @@ def _as_network_change(call: ApiCall) -> ApiCall:
     return replace(call, body=None, effects=tuple(effects))
 
 
-def _creation(network: Settings, api_version: str) -> ApiCall:
+def _creation(network: NetworkSettings, api_version: str) -> ApiCall:
     effect = PredictedEffect(Action.CREATE, "network", network.name)
     return ApiCall("POST", "/networks/create", new_network(network.request, api_version), effects=(effect,))
 

@@ -4,23 +4,28 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 
 from backends.change.maintenance import steps
 from backends.change.network.compile import new_network
+from backends.change.overrides.interference import started_elsewhere
 from backends.change.overrides.override import holder
 from backends.change.recreate import containers, tracing, wording
-from backends.change.recreate.crossing import Crossing
-from backends.change.recreate.settings import Settings
+from backends.change.recreate.attachments import is_on
+from backends.change.recreate.crossing import Crossing, is_paused_by_others
+from backends.change.recreate.settings import NetworkSettings
 from backends.change.recreate.state import RecreateRun, RecreateState
 from backends.change.run.executor import Step
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureSteps
 from backends.change.steps import ApiCall, inspect, segment
 from backends.change.transfer import downtime
-from backends.change.transfer.users import DataUsers
+from backends.change.transfer.users import DataUsers, placed
 from backends.model import Kind, Network
+from backends.model.spec import nested
 from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 
 #: Seconds for Swarm to give a network its subnet, and to let go of one that its last member has left.
 _TIMEOUT = 30.0
@@ -46,9 +51,25 @@ async def _note_known_fault(run: RecreateRun) -> None:
         raise BackendError(f"{run.state.name} has been removed or recreated since this was planned.")
     result = await tracing.trace(run, network)
     run.save(has_begun=True, known_fault=result.fault)
+    await run.guard(run.state.volumes)
+
+
+async def _notice_strays(run: RecreateRun) -> None:
+    """A deploy after a kill may have started a service elsewhere. It stays there, with its new writes."""
+    users = []
+    strays = list(run.state.strays)
+    for user in run.state.stopping.services:
+        tasks = await run.tasks(user.id)
+        sentences = started_elsewhere(user.name, tasks, user.homes, run.cluster.snapshot) if user.homes else []
+        strays += sentences
+        users.append(replace(user, homes=tuple(task.node_id for task in placed(tasks))) if sentences else user)
+    run.try_save(stopping=DataUsers(tuple(users)), strays=tuple(strays))
+    run.failures += [sentence for sentence in strays if sentence not in run.failures]
 
 
 async def _install_new(run: RecreateRun) -> None:
+    if run.resumed:
+        await _notice_strays(run)
     if not run.state.committed:
         await _install(run, run.state.new, is_undo=False)
 
@@ -56,9 +77,14 @@ async def _install_new(run: RecreateRun) -> None:
 async def _move_back(run: RecreateRun) -> None:
     run.save(phase="moving back to the new network")
     network = await _require(run, run.state.name)
-    if temporary := await _find(run, run.state.temporary.name):
-        check = None if run.state.committed else partial(tracing.require_working, run, network)
-        await Crossing(run, temporary, network, once_joined=check).carry_out()
+    check = None if run.state.committed else partial(tracing.require_working, run, network)
+    await Crossing(run, await _temporary(run), network, once_joined=check).carry_out()
+
+
+async def _temporary(run: RecreateRun) -> Network:
+    """If a prune has removed it, stopped containers may still refer to it by name."""
+    name = run.state.temporary.name
+    return await _find(run, name) or Network(id=name, name=name, scope="swarm")
 
 
 async def _check(sentences: list[str], run: RecreateRun) -> None:
@@ -80,16 +106,17 @@ async def _undo(run: RecreateRun) -> str:
     state = run.state
     if not state.has_begun:
         return "Nothing was changed."
+    if run.resumed:
+        await _notice_strays(run)
     await _install(run, state.old, is_undo=True)
-    if temporary := await _find(run, state.temporary.name):
-        await Crossing(run, temporary, await _require(run, state.name), is_undo=True).carry_out()
-    held = [user for user in state.stopping.services if holder(await run.spec(user.id))]
+    await Crossing(run, await _temporary(run), await _require(run, state.name), is_undo=True).carry_out()
+    held = [user for user in run.state.stopping.services if holder(await run.spec(user.id))]
     await downtime.start_in_order(run, DataUsers(tuple(held)), state.depends_on)
     await _remove_temporary(run)
     return f"{state.name} has its old settings."
 
 
-async def _install(run: RecreateRun, settings: Settings, *, is_undo: bool) -> None:
+async def _install(run: RecreateRun, settings: NetworkSettings, *, is_undo: bool) -> None:
     """Makes the name refer to a network with ``settings``. The members of another one move to the temporary network."""
     for _ in range(_ATTEMPTS * 2):
         present = await _find(run, settings.name)
@@ -105,7 +132,8 @@ async def _install(run: RecreateRun, settings: Settings, *, is_undo: bool) -> No
     raise BackendError(f"Someone keeps creating or using {settings.name}.", hint="Try again later.")
 
 
-async def _create_named(run: RecreateRun, settings: Settings, *, is_undo: bool) -> None:
+async def _create_named(run: RecreateRun, settings: NetworkSettings, *, is_undo: bool) -> None:
+    await _require_forgotten(run)
     try:
         id = await _create(run, settings)
     except BackendError:
@@ -136,7 +164,9 @@ async def _remove_temporary(run: RecreateRun) -> None:
     state = run.state
     if temporary := await _find(run, state.temporary.name):
         for id in set(state.rolling) & set(state.written):
-            await run.update_service(id, dict, always=True)
+            service = await run.service(id)
+            if is_on(service.get("PreviousSpec") or {}, temporary) and not is_paused_by_others(service):
+                await run.update_service(id, lambda spec: spec, always=True)
         await _remove(run, temporary)
     if await _find(run, state.temporary.name):
         raise BackendError(f"{state.temporary.name} was not removed, because a service uses it.")
@@ -144,7 +174,8 @@ async def _remove_temporary(run: RecreateRun) -> None:
 
 async def _find(run: RecreateRun, name: str) -> Network | None:
     networks = await run.cluster.engine.list(Kind.NETWORK)
-    return next((each for each in networks if isinstance(each, Network) and each.is_swarm and each.name == name), None)
+    named = (each for each in networks if isinstance(each, Network) and each.is_swarm and each.name == name)
+    return next((network for network in named if network.id not in run.state.removed_ids), None)
 
 
 async def _require(run: RecreateRun, name: str) -> Network:
@@ -154,7 +185,7 @@ async def _require(run: RecreateRun, name: str) -> Network:
     return network
 
 
-async def _create(run: RecreateRun, settings: Settings) -> str:
+async def _create(run: RecreateRun, settings: NetworkSettings) -> str:
     run.progress(f"creating {settings.name}")
     body = new_network(settings.request, run.cluster.engine.api_version)
     outcome = await run.send(ApiCall("POST", "/networks/create", body))
@@ -185,10 +216,16 @@ async def _remove(run: RecreateRun, network: Network) -> None:
             if run.clock.monotonic() > deadline:
                 raise
         await run.clock.sleep(1.0)
+    run.try_save(removed_ids=(*run.state.removed_ids, network.id))
+
+
+async def _require_forgotten(run: RecreateRun) -> None:
+    """A node that keeps its copy of a removed network would attach new tasks to it, since it looks it up by name."""
     for node_id in containers.connected_nodes(run.cluster):
-        if not await _becomes_true(run, partial(_has_forgotten, run, node_id, network)):
+        if not await _becomes_true(run, partial(_has_forgotten, run, node_id)):
             node = run.cluster.snapshot.node_name(node_id)
-            raise BackendError(f"{node} still has a copy of {network.name}.", hint="See what uses it there.")
+            hint = f"There, {command_line('docker network inspect', run.state.name)} shows what keeps it."
+            raise BackendError(f"{node} still has its copy of the removed {run.state.name}.", hint=hint)
 
 
 async def _is_in_a_spec(run: RecreateRun, network: Network) -> bool:
@@ -196,10 +233,14 @@ async def _is_in_a_spec(run: RecreateRun, network: Network) -> bool:
     return any(each.target == network.id for service in snapshot.services.values() for each in service.networks)
 
 
-async def _has_forgotten(run: RecreateRun, node_id: str, network: Network) -> bool:
-    """A node that keeps its copy would attach new tasks to it, since it looks networks up by name."""
+async def _has_forgotten(run: RecreateRun, node_id: str) -> bool:
+    """A node that does not answer is not waited for: the trace tests the result."""
+    state = run.state
     with contextlib.suppress(BackendError):
-        return not await inspect(await run.cluster.engine_at(node_id), "networks", network.id)
+        engine = await run.cluster.engine_at(node_id)
+        for id in {*state.old_ids, *state.removed_ids}:
+            if nested(await inspect(engine, "networks", id), "Name") == state.name:
+                return False
     return True
 
 

@@ -23,7 +23,7 @@ _MAX_NAME = 63
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Settings:
+class NetworkSettings:
     """What ``docker network create`` is told about an overlay."""
 
     name: str
@@ -36,7 +36,7 @@ class Settings:
     """The values of ``--ipam-driver`` and ``--ipam-opt``."""
 
     @classmethod
-    def of_request(cls, request: NetworkCreate) -> Settings:
+    def of_request(cls, request: NetworkCreate) -> NetworkSettings:
         options = request.options
         addresses = {flag: tuple(options.values(flag)) for flag in _ADDRESS_FLAGS if flag in options}
         return cls(
@@ -49,7 +49,7 @@ class Settings:
         )
 
     @classmethod
-    def of(cls, network: Network) -> Settings:
+    def of(cls, network: Network) -> NetworkSettings:
         return cls.of_request(recreate_request(network))
 
     @property
@@ -77,7 +77,8 @@ def _without_default_gateways(addresses: dict[str, tuple[str, ...]]) -> dict[str
     return {flag: values for flag, values in (addresses | {"gateway": gateways}).items() if values}
 
 
-def updated(old: Settings, request: NetworkUpdate) -> Settings:
+def updated(old: NetworkSettings, request: NetworkUpdate) -> NetworkSettings:
+    """A new flag also needs its inverse in ``update_request``, for the undo and the form, and ``_described``."""
     given = request.options
     addresses = {} if "subnet" in given else dict(old.addresses)
     addresses |= {flag: tuple(given.values(flag)) for flag in _ADDRESS_FLAGS if flag in given}
@@ -103,7 +104,7 @@ def _edited(values: Mapping[str, str], added: Sequence[str], removed: Sequence[s
     return {key: value for key, value in values.items() if key not in removed} | mapping(added)
 
 
-def update_request(old: Settings, new: Settings) -> NetworkUpdate:
+def update_request(old: NetworkSettings, new: NetworkSettings) -> NetworkUpdate:
     """The inverse of ``updated``."""
     values: dict[str, Sequence[str]] = {}
     if new.addresses != old.addresses:
@@ -133,13 +134,13 @@ def temporary_name(name: str) -> str:
     return f"0-temporary-{name}"[:_MAX_NAME].rstrip("-_.")
 
 
-def temporary(old: Settings, new: Settings, subnet: str) -> Settings:
+def temporary(old: NetworkSettings, new: NetworkSettings, subnet: str) -> NetworkSettings:
     """It is like the old network, which is known to work, but has the smaller MTU of the two."""
     options = {key: value for key, value in old.options.items() if key != VXLAN}
     mtus = [int(text) for text in (old.options.get(MTU, ""), new.options.get(MTU, "")) if text.isdecimal()]
     if mtus and (MTU in old.options or min(mtus) < 1500):
         options[MTU] = str(min(mtus))
-    return Settings(
+    return NetworkSettings(
         name=temporary_name(old.name),
         addresses={"subnet": (subnet,)},
         switches=tuple(flag for flag in old.switches if flag != "ipv6"),
@@ -148,7 +149,7 @@ def temporary(old: Settings, new: Settings, subnet: str) -> Settings:
     )
 
 
-def differences(old: Settings, new: Settings) -> Iterator[tuple[str, str]]:
+def differences(old: NetworkSettings, new: NetworkSettings) -> Iterator[tuple[str, str]]:
     """Yields the name of each setting that changes, with ``old → new``."""
     before = _described(old)
     after = _described(new)
@@ -163,7 +164,7 @@ def _masked(name: str, value: str) -> str:
     return str(redacted({"Labels": {key: value}})["Labels"][key]) if key else value
 
 
-def _described(settings: Settings) -> dict[str, str]:
+def _described(settings: NetworkSettings) -> dict[str, str]:
     described = {flag: ", ".join(values) for flag, values in settings.addresses.items()}
     described |= {flag: "yes" if flag in settings.switches else "no" for flag in _SWITCHES}
     described["encrypted"] = "yes" if ENCRYPTED in settings.options else "no"
@@ -173,7 +174,7 @@ def _described(settings: Settings) -> dict[str, str]:
     return described | {f"label {key}": value for key, value in settings.labels.items()}
 
 
-def compose_entries(new: Settings) -> list[str]:
+def compose_entries(new: NetworkSettings) -> list[str]:
     """Returns the keys that create the same network from a Compose file, apart from its labels."""
     entries = [f"{flag}: true" for flag in new.switches if flag != "ipv6"]
     if new.options:

@@ -6,13 +6,13 @@ from dataclasses import dataclass, field
 
 from backends.change.plan_summary import ServiceRow
 from backends.change.procedure_state import ProcedureState
-from backends.change.recreate.settings import Settings
+from backends.change.recreate.settings import NetworkSettings
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.users import DataUsers
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AttachedContainer:
+class MemberContainer:
     """A standalone container, with its settings on the old network."""
 
     id: str
@@ -30,20 +30,28 @@ class AttachedContainer:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecreateState(ProcedureState):
     phase: str = "moving to the temporary network"
-    old: Settings
-    new: Settings
-    temporary: Settings
+    old: NetworkSettings
+    new: NetworkSettings
+    temporary: NetworkSettings
     old_ids: tuple[str, ...]
     """IDs of the networks with the ``old`` settings: the original, and any that an undo has created."""
     new_id: str = ""
+    removed_ids: tuple[str, ...] = ()
+    """IDs of the networks that it has removed. A node may still have a copy."""
     rolling: tuple[str, ...] = ()
     """IDs of the services that are on both networks for a while, and change by rolling updates."""
     stopping: DataUsers = field(default_factory=DataUsers)
     """The services that are stopped to change their network. They stay held until the end."""
+    volumes: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """Those of the ``stopping`` services, by node ID."""
+    idle_with_data: tuple[str, ...] = ()
+    """IDs of the ``rolling`` services that may be updated like that only while they have no replica."""
+    strays: tuple[str, ...] = ()
+    """A sentence on each service that someone has started away from its data."""
     depends_on: dict[str, dict[str, str]] = field(default_factory=dict)
     failing: tuple[str, ...] = ()
     """IDs of the services that were not healthy at the start, and so need not become healthy."""
-    containers: tuple[AttachedContainer, ...] = ()
+    containers: tuple[MemberContainer, ...] = ()
     is_full: bool = False
     """True if the old network has no addresses for a rolling update, so that no service can be on both."""
     written: tuple[str, ...] = ()

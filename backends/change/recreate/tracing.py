@@ -7,7 +7,7 @@ from itertools import permutations
 from backends.change.maintenance import steps
 from backends.change.recreate.state import RecreateRun
 from backends.model import Network, Snapshot, Task
-from backends.model.reachability import Reachability
+from backends.model.reachability import TraceOutcome
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 
@@ -16,18 +16,18 @@ _SETTLE_TIMEOUT = 15.0
 _RETRY = 2.0
 
 
-async def trace(run: RecreateRun, network: Network) -> Reachability:
+async def trace(run: RecreateRun, network: Network) -> TraceOutcome:
     """Raises nothing if the nodes cannot be reached: the result is then unknown."""
     snapshot = await steps.read_swarm(run.cluster)
     pair = _pair(network, snapshot)
     if pair is None:
-        return Reachability(message="fewer than two tasks run on it")
+        return TraceOutcome(message="fewer than two tasks run on it")
     source, target = pair
     run.progress(f"tracing {network.name}")
     return await run.cluster.reaches(snapshot, source.key, _address(target, network))
 
 
-async def require_working(run: RecreateRun, network: Network) -> Reachability:
+async def require_working(run: RecreateRun, network: Network) -> TraceOutcome:
     """Raises ``BackendError`` if the trace finds a fault that the old network did not have."""
     deadline = run.clock.monotonic() + _SETTLE_TIMEOUT
     while True:

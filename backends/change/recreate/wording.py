@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.change.recreate.settings import compose_entries, differences
 from backends.change.recreate.state import RecreateState
 from backends.model import STACK_LABEL
-from backends.model.reachability import Reachability
+from backends.model.reachability import TraceOutcome
 
 
 def updated(state: RecreateState) -> str:
@@ -13,7 +13,7 @@ def updated(state: RecreateState) -> str:
     return f"{state.name} was recreated: {changes}."
 
 
-def traced(result: Reachability) -> str:
+def traced(result: TraceOutcome) -> str:
     if result.is_reached:
         return "A trace across it passes."
     return f"Whether it carries traffic is unknown: {result.message.rstrip('.')}."

@@ -8,7 +8,7 @@ from typing import Any, cast
 from backends.diagnosis.trace.report import TraceVerdict
 from backends.diagnosis.trace.run import trace
 from backends.model import Key, Snapshot
-from backends.model.reachability import Reachability
+from backends.model.reachability import TraceOutcome
 from backends.nodes.cluster_api import Cluster
 
 
@@ -23,7 +23,7 @@ class _WithSnapshot:
         return getattr(self.cluster, name)
 
 
-async def reachability(cluster: Cluster, snapshot: Snapshot, source: Key, address: str) -> Reachability:
+async def reachability(cluster: Cluster, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
     report = await trace(cast(Cluster, _WithSnapshot(cluster, snapshot)), source, address)
     fault = report.fault.cause.value if report.fault is not None else ""
-    return Reachability(is_reached=report.verdict is TraceVerdict.REACHED, fault=fault, message=report.message)
+    return TraceOutcome(is_reached=report.verdict is TraceVerdict.REACHED, fault=fault, message=report.message)

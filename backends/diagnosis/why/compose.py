@@ -16,7 +16,7 @@ from backends.change.line import parse_line
 from backends.change.names import find_network
 from backends.change.overrides.override import holder
 from backends.change.recreate.requests import NetworkUpdate
-from backends.change.recreate.settings import Settings, compose_entries, updated
+from backends.change.recreate.settings import NetworkSettings, compose_entries, updated
 from backends.change.service.compile import rollback, scale, update
 from backends.change.service.requests import ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.service.stopping import is_stopped
@@ -83,7 +83,7 @@ def _updated_network(snapshot: Snapshot, command: str) -> tuple[str, ...]:
     network = find_network(snapshot, request.name)
     if network is None or not network.stack:
         return ()
-    settings = updated(Settings.of(network), request)
+    settings = updated(NetworkSettings.of(network), request)
     heading = f"    {network.name.removeprefix(f'{network.stack}_')}:  # replace its settings"
     return ("  networks:", heading, *(f"+     {text}" for text in compose_entries(settings)))
 

@@ -26,7 +26,7 @@ from backends.model.api import (
     RequestStats,
     StreamUse,
 )
-from backends.model.reachability import Reachability
+from backends.model.reachability import TraceOutcome
 from backends.state.known_causes import known_cause
 from backends.state.store import Store
 from backends.state.traffic.connections import ConnectionTable
@@ -227,8 +227,8 @@ class ReplayCluster:
     async def explain(self, service_ids: Iterable[str], *, connects: bool = True) -> Mapping[str, KnownCause]:
         return {id: known for id in service_ids if (known := known_cause(self.snapshot, id))}
 
-    async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> Reachability:
-        return Reachability(message=_NO_RESPONSES)
+    async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
+        return TraceOutcome(message=_NO_RESPONSES)
 
     async def read_storage(
         self,

@@ -9,7 +9,7 @@ from backends.change.cli.flags import Section
 from backends.change.network.plan import after_remove
 from backends.change.network.requests import NetworkCreate, NetworkRemove
 from backends.change.recreate.requests import NetworkUpdate
-from backends.change.recreate.settings import Settings, update_request
+from backends.change.recreate.settings import NetworkSettings, update_request
 from backends.change.request import Request
 from backends.model import Key, Network, Snapshot
 from backends.nodes.cluster_api import Cluster
@@ -34,7 +34,7 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     network = cluster.snapshot.networks.get(scope[-1].id) if scope else None
     if network is None:
         return FormData(problem="The network no longer exists.")
-    values = {name: texts for name, texts in values_of(SPEC, Settings.of(network).request).items() if texts}
+    values = {name: texts for name, texts in values_of(SPEC, NetworkSettings.of(network).request).items() if texts}
     shown = {name: texts for name, texts in values.items() if name not in _HIDDEN}
     note = "Docker cannot change a network, so it is recreated under its name. The plan shows each restart."
     original = Original(network.name, shown, network, note=note)
@@ -61,8 +61,8 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
     network = _network(view)
     if network is None or not isinstance(request, NetworkCreate):
         return request
-    old = Settings.of(network)
-    new = replace(Settings.of_request(request), ipam=old.ipam)
+    old = NetworkSettings.of(network)
+    new = replace(NetworkSettings.of_request(request), ipam=old.ipam)
     if old.subnets and not new.subnets:
         return (FlagError("The network needs a subnet.", "subnet", suggestion=f"keep {old.subnets[0]}"),)
     update = update_request(old, new)

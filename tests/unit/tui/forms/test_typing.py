@@ -21,7 +21,7 @@ from backends.change.network.driver_options import MTU
 from backends.change.request import RequestSequence
 from backends.change.service import mounts, ports, references
 from backends.change.swarm.requests import EXTERNAL_CA
-from backends.model import Ipam, IpamConfig, Link, LinkState, Network
+from backends.model import Link, LinkState, Network
 from tests.unit.backends.change.world import world
 from tests.unit.tui.forms.support import keys, make, type_in
 from tests.unit.tui.forms.test_edit import STORED
@@ -102,6 +102,7 @@ NEEDS = {
     "network-mesh gateway": {"subnet": ("10.9.0.0/16",)},
     "network-mesh ip-range": {"subnet": ("10.9.0.0/16",)},
     "network-mesh aux-address": {"subnet": ("10.9.0.0/16",)},
+    **{f"network-edit {name}": {"subnet": ("10.9.0.0/16",)} for name in ("gateway", "ip-range", "aux-address")},
     "config-next": {"text": ("new",)},
     "config-next FILE": {"CONFIG": ("new",)},
     "network-shared vlan": {"NETWORK": ("lan",), "subnet": ("10.9.0.0/16",), "parent": ("eth0",)},
@@ -130,15 +131,14 @@ def loaded(form_id: str) -> Form:
     spec = ssh.SPEC if form_id == ssh.SPEC.id else form(form_id)
     opened = make(spec.for_cluster(spec, SWARM), SWARM, api_version="1.52")
     worker = SWARM.nodes["w1"]
-    ipam = Ipam(configs=(IpamConfig(subnet="10.9.0.0/16"),))
-    back = Network(id="n-back", name="back", driver="overlay", scope="swarm", ipam=ipam)
+    back = Network(id="n-back", name="back", driver="overlay", scope="swarm")
     mounted = {"File": {"Name": "/old"}, "ConfigName": "old", "SecretName": "old"}
     rotated = Original("old", {}, Stored("old", "", {"web": [mounted]}))
     originals = {
         "service-edit": original_of(StoredService("s-web", "web", 1, copy.deepcopy(STORED), {"n-app": "app"})),
         "node-update": Original("w1", node.field_values(worker), worker),
         "swarm-update": Original("the swarm", {"task-history-limit": ("5",), "cert-expiry": ("2160h",)}),
-        "network-edit": Original(back.name, {"NETWORK": (back.name,), "subnet": back.subnets}, back),
+        "network-edit": Original(back.name, {"NETWORK": (back.name,)}, back),
         "config-next": rotated,
         "secret-next": rotated,
     }

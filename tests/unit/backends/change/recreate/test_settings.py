@@ -5,7 +5,7 @@ import yaml
 
 from backends.change.line import parse_line
 from backends.change.recreate.settings import (
-    Settings,
+    NetworkSettings,
     compose_entries,
     differences,
     temporary,
@@ -15,7 +15,7 @@ from backends.change.recreate.settings import (
 )
 
 MTU = "com.docker.network.driver.mtu"
-OLD = Settings.of_request(
+OLD = NetworkSettings.of_request(
     parse_line(
         "docker network create -d overlay --attachable --subnet 10.0.1.0/24 --gateway 10.0.1.254 "
         "--ip-range 10.0.1.0/25 -o encrypted -o a=b --label team=shop back"

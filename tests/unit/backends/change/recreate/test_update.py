@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from backends.model.reachability import Reachability
+from backends.model.reachability import TraceOutcome
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, cancel, kill
 
@@ -14,7 +14,7 @@ swarm = small_swarm.swarm
 MTU = "com.docker.network.driver.mtu"
 UPDATE = "update-network --mtu 1400 back"
 TEMPORARY = "0-temporary-back"
-PASSES = Reachability(is_reached=True)
+PASSES = TraceOutcome(is_reached=True)
 
 
 async def docker(swarm, line):
@@ -176,7 +176,7 @@ async def test_a_paused_update_is_not_resumed(swarm, shop):
 
 async def test_a_trace_that_fails_only_on_the_new_network_undoes_it_before_the_database_moves(swarm, shop, trace):
     trace.side_effect = lambda *_: (
-        Reachability(fault="mtu", message="Too big.") if network(swarm, TEMPORARY) else PASSES
+        TraceOutcome(fault="mtu", message="Too big.") if network(swarm, TEMPORARY) else PASSES
     )
     result = await swarm.run(UPDATE)
     assert "The trace on the new network failed: Too big. back has its old settings." in result.text
@@ -185,7 +185,7 @@ async def test_a_trace_that_fails_only_on_the_new_network_undoes_it_before_the_d
 
 
 async def test_a_fault_that_was_there_before_is_reported_but_undoes_nothing(swarm, shop, trace):
-    trace.return_value = Reachability(fault="vxlan-blocked", message="A firewall drops it.")
+    trace.return_value = TraceOutcome(fault="vxlan-blocked", message="A firewall drops it.")
     result = await swarm.run(UPDATE)
     assert (result.ok, "The trace fails as it did before" in result.text) == (False, True)
     assert_settled(swarm, shop, "1400")
@@ -251,12 +251,77 @@ async def test_a_service_that_fails_on_the_temporary_network_undoes_it(swarm, sh
 
 async def test_a_full_network_is_left_without_a_task_on_both(swarm, trace):
     await docker(swarm, "network create -d overlay --subnet 10.9.0.0/29 back")
-    await swarm.create("web", "--replicas 2 --network back")
+    await swarm.create("web", "--replicas 3 --network back")
     prepared = await swarm.plan("update-network --subnet 10.9.0.0/24 back")
     assert "too few free addresses" in " ".join(prepared.plan.all_warnings)
     await swarm.do(prepared)
     assert f"adding {TEMPORARY} to web" not in swarm.steps
-    assert len(swarm.nodes("web")) == 2
+    assert len(swarm.nodes("web")) == 3
+
+
+@pytest.mark.parametrize("undo", [False, True])
+async def test_a_recovery_reports_a_database_that_a_deploy_has_started_elsewhere(swarm, shop, undo):
+    await swarm.kill(UPDATE, "adding back to web")
+    own = shop["db"] | {"TaskTemplate": shop["db"]["TaskTemplate"] | {"Networks": [{"Target": network(swarm)["Id"]}]}}
+    swarm.edit("db", lambda spec: spec.update(copy.deepcopy(own)))
+    swarm.settle()
+    result = await swarm.recover(undo=undo)
+    assert (result.ok, f"Someone has started db on {OTHER} since" in result.text) == (False, True)
+    assert (swarm.nodes(), swarm.data(), swarm.records()) == ([OTHER], OLD, [])
+
+
+async def test_someones_paused_update_is_not_resumed(swarm, shop):
+    def deploy():
+        swarm.world.failing.append(("broken", 1, "broken"))
+        swarm.edit("web", lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(Image="broken"))
+        swarm.world.schedule.advance(30)
+
+    swarm.when("starting db", deploy)
+    result = await swarm.run(UPDATE)
+    assert "update of web is paused, and another update would resume it" in result.text
+    assert (len(swarm.nodes("web")), len(swarm.records())) == (1, 1)
+
+
+async def test_a_database_that_is_started_meanwhile_gets_no_rolling_update(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create_db("--network back --replicas 0")
+    prepared = await swarm.plan(UPDATE)
+    swarm.scale("db", 1)
+    tasks = swarm.tasks()
+    assert "Someone has started db" in (await swarm.run(prepared)).text
+    assert swarm.tasks() == tasks
+
+
+async def test_a_database_that_is_scaled_to_zero_meanwhile_stays_stopped(swarm, shop):
+    swarm.when("removing back from web", lambda: swarm.scale("db", 0))
+    await swarm.do(UPDATE)
+    assert (swarm.replicas(), swarm.spec()["Labels"]) == (0, {})
+
+
+async def test_a_database_without_a_task_returns_to_its_data(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create_db("--network back --restart-delay 1h")
+    swarm.finish("db", 1)
+    for task in swarm.tasks():
+        if task["DesiredState"] != "shutdown":
+            task.update(NodeID="")
+            swarm.world.changed("task", task)
+    state = (await swarm.plan(UPDATE)).compiled.procedure
+    home = swarm.world.hosts[HOME].node_id
+    assert (state.stopping.services[0].homes, state.volumes) == ((home,), {home: ("tables",)})
+
+
+async def test_a_global_database_that_starts_first_is_refused(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create_db("--network back --mode global --update-order start-first")
+    assert "would start a second task of db on its data" in await swarm.refusal(UPDATE)
+
+
+async def test_no_namesake_is_created_while_a_node_has_the_old_network(swarm, shop, monkeypatch):
+    monkeypatch.setattr("backends.change.recreate.run._TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.recreate.run.inspect", AsyncMock(return_value={"Name": "back"}))
+    assert "still has its copy of the removed back" in (await swarm.run(UPDATE)).text
+    assert (network(swarm), swarm.nodes(), len(swarm.records())) == (None, [HOME], 1)
 
 
 @pytest.mark.parametrize("undo", [False, True])
