@@ -203,7 +203,8 @@ def _with_homes(user: ServiceUser, snapshot: Snapshot) -> ServiceUser:
         return replace(user, homes=())
     if user.homes:
         return user
-    nodes = data_nodes(service, snapshot)
+    ran_on = {task.node_id for task in relations(snapshot).tasks_of(service.id) if task.container_id}
+    nodes = data_nodes(service, snapshot) or ran_on
     if can_leave_data(service, snapshot) and (len(nodes) > 1 or not is_located(service, snapshot)):
         message = f"{service.name} has no running task, and it is unknown which node has its data"
         raise refuse(message, "NETWORK", "constrain it to that node first")
@@ -226,7 +227,8 @@ def _volumes(stopping: DataUsers, snapshot: Snapshot) -> dict[str, tuple[str, ..
 def _is_full(network: Network, rolling: Sequence[Service], snapshot: Snapshot) -> bool:
     """A new task needs an address, and so may the load balancer on its node."""
     free = relations(snapshot).addresses(network).free
-    return not network.subnets or (free is not None and free < 2 * len(rolling))
+    waiting = sum(max(0, service.desired - service.running) for service in rolling)
+    return not network.subnets or (free is not None and free < 2 * len(rolling) + waiting)
 
 
 def _temporary_subnet(

@@ -325,9 +325,9 @@ async def test_no_namesake_is_created_while_a_node_has_the_old_network(swarm, sh
 
 
 @pytest.mark.parametrize("undo", [False, True])
-@pytest.mark.parametrize("first", [0, *(pytest.param(number, marks=pytest.mark.slow) for number in range(1, 7))])
+@pytest.mark.parametrize("first", [9, *(pytest.param(n, marks=pytest.mark.slow) for n in range(19) if n != 9)])
 async def test_it_survives_a_kill_at_each_point(swarm, shop, undo, first):
-    for point in count(first + 1, 7):
+    for point in count(first + 1, 19):
         events = count(1)
         before = network(swarm)["Options"].get(MTU)
         mtu = str(1300 + point)
