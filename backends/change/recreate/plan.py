@@ -302,7 +302,7 @@ def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot
 async def _calls(
     request: NetworkUpdate, state: RecreateState, rolling: Sequence[Service], inspector: Inspector
 ) -> list[ApiCall]:
-    """Lists one update of each service per crossing. The IDs of the networks are not known yet."""
+    """The first round of updates carries the effects. The IDs of the networks are not known yet."""
     snapshot = inspector.snapshot
     api_version = inspector.engine.api_version
     replacing = [_removal(state.name, state.old_ids[0]), _creation(state.new, api_version)]
@@ -318,17 +318,27 @@ async def _calls(
     stops, starts = await users.planned_steps(request, state.stopping, inspector)
     inspector.snapshot = snapshot
     temporary = state.temporary.name
+    rolling_again = _repeated(updates)
     return [
         _creation(state.temporary, api_version),
+        *_connects(state, temporary, snapshot),
         *updates,
         *stops,
         *starts,
-        *_reconnections(state, state.name, temporary, snapshot),
+        *([] if state.is_full else rolling_again),
+        *(containers.disconnect_call(container, state.name) for container in state.containers),
         *replacing,
-        *(replace(call, effects=()) for call in (*updates, *stops, *starts)),
-        *_reconnections(state, temporary, state.name, snapshot),
+        *_connects(state, state.name, snapshot),
+        *rolling_again,
+        *_repeated((*stops, *starts)),
+        *rolling_again,
+        *(containers.disconnect_call(container, temporary) for container in state.containers),
         ApiCall("DELETE", f"/networks/{segment(temporary)}"),
     ]
+
+
+def _repeated(calls: Sequence[ApiCall]) -> list[ApiCall]:
+    return [ApiCall(call.method, call.path.partition("?")[0]) for call in calls if not call.reads]
 
 
 def _as_network_change(call: ApiCall) -> ApiCall:
@@ -348,12 +358,11 @@ def _removal(name: str, id: str) -> ApiCall:
     return ApiCall("DELETE", f"/networks/{segment(id)}", effects=(effect,))
 
 
-def _reconnections(state: RecreateState, source: str, target: str, snapshot: Snapshot) -> Iterator[ApiCall]:
+def _connects(state: RecreateState, target: str, snapshot: Snapshot) -> Iterator[ApiCall]:
     for container in state.containers:
         node = snapshot.node_name(container.node)
         effect = PredictedEffect(Action.CHANGE, "container", container.name, container.id, node)
         yield replace(containers.connect_call(container, target), effects=(effect,))
-        yield containers.disconnect_call(container, source)
 
 
 def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

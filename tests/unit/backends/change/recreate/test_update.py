@@ -251,12 +251,13 @@ async def test_a_service_that_fails_on_the_temporary_network_undoes_it(swarm, sh
 
 async def test_a_full_network_is_left_without_a_task_on_both(swarm, trace):
     await docker(swarm, "network create -d overlay --subnet 10.9.0.0/29 back")
-    await swarm.create("web", "--replicas 3 --network back")
+    await swarm.create("web", "--replicas 2 --network back")
+    await swarm.create("idle", "--replicas 0 --network back")  # its virtual IP takes an address
     prepared = await swarm.plan("update-network --subnet 10.9.0.0/24 back")
     assert "too few free addresses" in " ".join(prepared.plan.all_warnings)
     await swarm.do(prepared)
     assert f"adding {TEMPORARY} to web" not in swarm.steps
-    assert len(swarm.nodes("web")) == 3
+    assert len(swarm.nodes("web")) == 2
 
 
 @pytest.mark.parametrize("undo", [False, True])
