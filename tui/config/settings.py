@@ -288,13 +288,13 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         text = path.read_text(encoding="utf-8-sig")  # drops a byte-order mark
     except FileNotFoundError, NotADirectoryError:
         if broken := next((part for part in (path, *path.parents) if part.is_symlink() and not part.exists()), None):
-            text = f"Symlink to a {'file' if broken == path else 'directory'} that does not exist."
-            problems.append(SettingsProblem(folders.abbreviate(str(broken)), text, True))
+            message = f"Symlink to a {'file' if broken == path else 'directory'} that does not exist."
+            problems.append(SettingsProblem(folders.abbreviate(str(broken)), message, True))
         elif environ.get("DNET_TUI_CONFIG"):
             problems.append(SettingsProblem("DNET_TUI_CONFIG", f"File {path} does not exist.", True))
         elif path.parent.is_file():
-            text = "This is a file, but it must be a directory that contains config.toml."
-            problems.append(SettingsProblem(folders.abbreviate(str(path.parent)), text, True))
+            message = "This is a file, but it must be a directory that contains config.toml."
+            problems.append(SettingsProblem(folders.abbreviate(str(path.parent)), message, True))
     except OSError as error:
         problems.append(
             SettingsProblem(folders.abbreviate(str(path)), f"Cannot be read: {error.strerror or error}.", True)

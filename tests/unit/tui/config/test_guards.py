@@ -81,3 +81,10 @@ def test_dangling_symlink_fails_closed(tmp_path: Path, link: str) -> None:
     config, (problem,) = load(tmp_path / "config/dnet-tui/config.toml", {})
     assert config.effective_readonly(False)
     assert f"{link}: Symlink to a " in str(problem)
+
+
+def test_a_file_in_place_of_the_directory_fails_closed(tmp_path: Path) -> None:
+    (tmp_path / "dnet-tui").touch()
+    config, (problem,) = load(tmp_path / "dnet-tui/config.toml", {})
+    assert config.effective_readonly(False)
+    assert "it must be a directory" in str(problem)
