@@ -206,7 +206,7 @@ def is_paused(service: Service) -> bool:
 def is_paused_by_others(inspected: Spec) -> bool:
     """A crossing never changes the container's spec."""
     now, before = (nested(inspected, key, "TaskTemplate", "ContainerSpec") for key in ("Spec", "PreviousSpec"))
-    return nested(inspected, "UpdateStatus", "State") == "paused" and now != before
+    return bool(nested(inspected, "UpdateStatus", "State") == "paused" and now != before)
 
 
 def _occupies_a_node(task: Task, snapshot: Snapshot) -> bool:
