@@ -21,10 +21,14 @@ def text_of(dialog: TransferDialog) -> str:
     return " ".join(" ".join(map(plain, dialog.body(Mock(), 74))).split())
 
 
+def prepared(state: DrainState | MaintainState) -> Mock:
+    return Mock(compiled=Compiled(Mock(), (), procedure=state), plan=Mock(facts=()))
+
+
 def test_a_drain_names_the_key_that_returns_the_node() -> None:
     # GIVEN a result that advises a command
     state = DrainState(node="w1", name="w1", availability="active")
-    dialog = TransferDialog(Mock(keymap=Keymap(ACTIONS)), Mock(compiled=Compiled(Mock(), (), procedure=state)))
+    dialog = TransferDialog(Mock(keymap=Keymap(ACTIONS)), prepared(state))
     dialog.show_result(
         ChangeResult(ChangeStatus.DONE, "w1 is drained", Mock(warnings=()), hint="Run dnet-tui activate")
     )
@@ -38,7 +42,7 @@ def test_a_long_result_of_a_node_is_wrapped() -> None:
     name = "swarm-production-worker-{}.eu-central-1.compute.internal".format
     queue = tuple(QueuedNode(id=n, name=name(n), availability="active", result=result * (n == "1")) for n in "12")
     state = MaintainState(queue=queue, at=1, step=NodeStep.RUNNING, command="true")
-    text = text_of(MaintenanceDialog(Mock(), Mock(compiled=Compiled(Mock(), (), procedure=state))))
+    text = text_of(MaintenanceDialog(Mock(), prepared(state)))
     # THEN the result is whole, and the current step is still shown
     assert result in text
     assert NodeStep.RUNNING in text
