@@ -32,6 +32,7 @@ MODULES = (
     "maintenance/**/*.py",
     "guarding/**/*.py",
     "overrides/*.py",
+    "recreate/*.py",
     "run/procedure.py",
     "run/executor.py",
     "run/keeper.py",

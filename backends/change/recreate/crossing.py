@@ -77,6 +77,10 @@ class Crossing:
             await self._await_update(set(run.state.rolling) & set(run.state.written))
 
     @property
+    def _direction(self) -> str:
+        return "on the way back" if self.target.name == self.run.state.name else "on the way to the temporary network"
+
+    @property
     def _can_bridge(self) -> bool:
         return not (self.run.state.is_full and self.run.state.old_ids[0] in (self.source.id, self.target.id))
 
@@ -173,7 +177,7 @@ class Crossing:
             if listing(left) != shown:
                 shown = listing(left)
                 since = run.clock.monotonic()
-                run.progress(f"{shown} still to be replaced")
+                run.progress(f"{self._direction}: {shown} still to be replaced")
             if run.time_limit is not None and run.clock.monotonic() - since > run.time_limit:
                 text = f"was not updated within {duration(run.time_limit)}"
                 await steps.raise_with_causes(

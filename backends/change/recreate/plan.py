@@ -374,6 +374,8 @@ def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | Non
         return PlanSummary(title, (f"{request.name} already has these settings; nothing changes.",), action="Update")
     how = _HOW if state.has_members else "Nothing uses it, so it is removed and created again."
     facts = list(settings.differences(state.old, state.new))
+    if state.new.options.get(MTU) != state.old.options.get(MTU):
+        facts.append(("containers", "get an MTU that is 50 bytes smaller, for VXLAN; less still with encryption"))
     if entry := wording.compose_entry(state):
         facts.append(("Compose", entry))
     if state.has_members:

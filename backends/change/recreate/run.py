@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
@@ -26,6 +27,7 @@ from backends.model import Kind, Network
 from backends.model.spec import nested
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 #: Seconds for Swarm to give a network its subnet, and to let go of one that its last member has left.
 _TIMEOUT = 30.0
@@ -40,6 +42,7 @@ def procedure(state: RecreateState) -> ProcedureSteps[RecreateState]:
         Step("tracing the old network", _note_known_fault, is_done=state.has_begun),
         Step("moving to the temporary network, and recreating the original", _install_new, undo=_undo),
         Step("moving back", _move_back),
+        Step("waiting for the services that were failing", _await_failing, is_done=state.committed),
         Step("tracing the new network", partial(_check, sentences), is_done=state.committed),
         Step("releasing the services, and removing the temporary network", partial(_conclude, sentences)),
     ]
@@ -85,6 +88,22 @@ async def _temporary(run: RecreateRun) -> Network:
     """If a prune has removed it, stopped containers may still refer to it by name."""
     name = run.state.temporary.name
     return await _find(run, name) or Network(id=name, name=name, scope="swarm")
+
+
+async def _await_failing(run: RecreateRun) -> None:
+    """The new network may be what they lacked. One that stays unhealthy is no reason for an undo."""
+
+    async def all_run() -> bool:
+        snapshot = await steps.read_swarm(run.cluster)
+        services = [snapshot.services[id] for id in ids if id in snapshot.services]
+        running = Counter(task.service_id for task in snapshot.tasks.values() if task.is_up)
+        short[:] = sorted(service.name for service in services if running[service.id] < service.desired)
+        return not short
+
+    ids = run.state.service_ids & set(run.state.failing)
+    short: list[str] = []
+    if ids and not await _becomes_true(run, all_run):
+        run.warn(f"Still not running all tasks, as before: {listing(short, 8)}. See dnet-tui why.")
 
 
 async def _check(sentences: list[str], run: RecreateRun) -> None:

@@ -249,6 +249,14 @@ async def test_a_service_that_fails_on_the_temporary_network_undoes_it(swarm, sh
     assert_settled(swarm, shop, None)
 
 
+async def test_a_service_that_was_failing_before_is_named_but_undoes_nothing(swarm, trace, monkeypatch):
+    monkeypatch.setattr("backends.change.recreate.run._TIMEOUT", 0.0)
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create("web", "--replicas 2 --network back --constraint node.hostname==nowhere")
+    result = await swarm.do(UPDATE)
+    assert "Still not running all tasks, as before: web. See dnet-tui why." in result.outcome.warnings
+
+
 async def test_a_full_network_is_left_without_a_task_on_both(swarm, trace):
     await docker(swarm, "network create -d overlay --subnet 10.9.0.0/29 back")
     await swarm.create("web", "--replicas 2 --network back")
