@@ -315,10 +315,12 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
         )
 
 
-def _with_causes(found: tuple[Finding, ...], s: Snapshot, health: Mapping[str, ServiceHealth]) -> tuple[Finding, ...]:
+def _with_causes(
+    findings: tuple[Finding, ...], s: Snapshot, health: Mapping[str, ServiceHealth]
+) -> tuple[Finding, ...]:
     """Adds the diagnoses, of which a few arrive every second, without building the services' findings again."""
     if not s.diagnoses:  # the first paint has none
-        return found
+        return findings
     from backends.state.known_causes import has_problem, known_cause
 
     def with_cause(finding: Finding) -> Finding:
@@ -327,7 +329,7 @@ def _with_causes(found: tuple[Finding, ...], s: Snapshot, health: Mapping[str, S
             return finding
         return replace(finding, cause=known.sentence)
 
-    return tuple(map(with_cause, found))
+    return tuple(map(with_cause, findings))
 
 
 _HELD: Grouping[Service] = Grouping(
