@@ -27,6 +27,7 @@ _SLOWEST = [
     "test_data_faults_walk",
     "test_interference_walk",
     "test_maintenance_walk",
+    "test_network_update_walk",
     "test_why_walk",
     "test_trace_walk",
     "test_relay_service_lab",

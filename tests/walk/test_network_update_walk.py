@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.network_stack import MTU, NETWORK, NetworkStack, load_images
@@ -55,6 +56,7 @@ def stack(own_lab: Lab) -> Iterator[NetworkStack]:
         yield stack
         worker.docker("rm", "-f", "tool", "spare")
         stack.remove()
+        wait_for(lambda: not any(node.docker("ps", "-aq") for node in own_lab.engines), "the last container's end", 60)
         for node in own_lab.engines:
             node.docker("volume", "rm", "-f", "shop_data")
 
@@ -76,9 +78,11 @@ def assert_works(stack: NetworkStack, before: dict[str, object], home: str) -> N
         worker.docker("exec", "spare", "wget", "-qO-", f"http://{name}/")
     node, container = running(stack.lab, "shop_db")
     acknowledged = set((stack.witness / "rows").read_text().split())
-    psql = "$BIN/psql -qAtX -h /tmp -U postgres -c 'SELECT id FROM orders'"
-    assert acknowledged <= set(node.docker("exec", container, "sh", "-c", psql).split())
-    assert (node.name, " second" in (stack.witness / "servers").read_text()) == (home, False)
+    psql = "$BIN/psql -qAtX -h /tmp -U postgres -c 'SELECT id FROM orders' >/witness/dump"
+    node.docker("exec", container, "sh", "-c", psql)
+    servers = (stack.witness / "servers").read_text()
+    assert acknowledged - set((stack.witness / "dump").read_text().split()) == set(), servers
+    assert (node.name, " second" in servers) == (home, False), servers
     assert "No unfinished" in succeed(stack.lab, "recover")
 
 
