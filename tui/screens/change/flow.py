@@ -103,6 +103,8 @@ class ChangeCallbacks:
     done: Callable[[Outcome], None] | None = None
     """Called when the engine accepts the docker command. A rollout that the command started may still be in progress.
     """
+    started: Callable[[], None] = lambda: None
+    """Called instead of ``done`` when a procedure starts, whose own dialog shows its progress and result."""
     unknown: Callable[[Outcome], None] | None = None
     """Called instead of ``refused`` if it is unknown whether the change took effect."""
     conflict: Callable[[Outcome], None] | None = None
@@ -516,6 +518,7 @@ class ChangeFlow:
             try:
                 if batch.can_cancel:
                     waiting.cancel()
+                    change.on.started()
                     if (await self._transfer(batch, sent, on_followed)).ok and change.then:
                         ui.change(change.then, targets=(), typed=change.then)
                     return

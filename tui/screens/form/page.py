@@ -20,7 +20,7 @@ from textual.timer import Timer
 from backends.change.cli.words import separate_commands
 from backends.change.diagnostic import format_diagnostic
 from backends.change.request import Request, render
-from backends.change.run.outcome import Outcome
+from backends.change.run.outcome import Outcome, OutcomeState
 from backends.model import Key, Kind
 from backends.model.api import Interest
 from tui.actions.spec import ActionSpec
@@ -565,6 +565,7 @@ class FormPage(OwnKeysPage):
                 on=ChangeCallbacks(
                     refused=partial(self._refused, current),
                     done=partial(self._done, current),
+                    started=partial(self._done, current, Outcome(validation.request, OutcomeState.DONE, "started")),
                     conflict=partial(self._conflict, current),
                     asking=partial(self._asking, current),
                     cancelled=partial(self._cancelled, current),
@@ -618,7 +619,7 @@ class FormPage(OwnKeysPage):
         resolve(self.ui, current, outcome, self.form is current, send)
 
     def _done(self, current: Form, outcome: Outcome) -> None:
-        """Called when the engine has accepted the form's command.
+        """Called when the engine has accepted the form's command, or its procedure has started.
 
         Deletes the form's saved draft, and opens the new or edited object.
         """
