@@ -130,6 +130,11 @@ def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], 
     return run
 
 
+def _stop_or_start(context: ActionContext) -> str:
+    containers = (context.snapshot.containers.get(key.id) for key in context.targets)
+    return "stop" if any(container is not None and container.state in RUNNING for container in containers) else "start"
+
+
 def _duplicate(context: ActionContext) -> None:
     """Prefills the command line with a ``docker … create`` command that copies the selected network or volume."""
     from backends.change.network.requests import recreate_request
@@ -153,6 +158,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         "s",
         _line_builder("stop", "start", RUNNING),
         footer=2,
+        footer_title=_stop_or_start,
     ),
     _spec("start", "start", "Starts the container.", minor=True),
     _spec(

@@ -90,7 +90,7 @@ FORM_ACTIONS: tuple[ActionSpec, ...] = (
         "container.new",
         "container-run",
         "Runs a container from an image, on a node and networks of your choice.",
-        footer=5,
+        footer=2,
         low_priority=True,
         when=always,
     ),
@@ -101,7 +101,7 @@ FORM_ACTIONS: tuple[ActionSpec, ...] = (
         low_priority=True,
         when=always,
     ),
-    opens_form("service.new", "service-create", "Creates a service; validates the form as you type.", footer=5),
+    opens_form("service.new", "service-create", "Creates a service; validates the form as you type.", footer=3),
     opens_form(
         "service.edit",
         "service-edit",

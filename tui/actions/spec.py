@@ -214,12 +214,14 @@ class ActionSpec:
     """Position in the footer, starting at 1; 0 hides the action."""
     footer_kinds: frozenset[Kind] = frozenset()
     """Kinds of object for which the action leads the footer, although ``footer`` is 0."""
+    leads_footer: Callable[[ActionContext], bool] = lambda _: False
+    """Returns whether the action has a special role here: it leads the footer, and the menu uses ``footer_title``."""
     searching: bool = False
     """Whether the action is in the footer only while a search is active, and then first."""
     short: str = ""
     """Shorter footer title for narrow screens, if the action has a ``mode``."""
     footer_title: Callable[[ActionContext], str] | None = None
-    """Returns what a key that toggles would do now."""
+    """Returns the footer's title if it differs from ``title``, such as what a key that toggles would do now."""
     mode: str = ""
     """ID of the input mode, such as ``form``, in which the action's keys are active; empty for ordinary actions.
 

@@ -11,7 +11,7 @@ from backends.model import Key
 from tui.screens.change.add_to_service import AddToService
 from tui.screens.change.data_prompts import BackupPrompt, MovePrompt, RestorePrompt
 from tui.screens.change.maintenance import MaintainPrompt
-from tui.screens.change.network_connect import ConnectDialog, disconnect
+from tui.screens.change.network_connect import ConnectDialog, choose_disconnect, disconnect
 from tui.screens.change.network_in_use import remove
 from tui.screens.change.network_prune import open_prune
 from tui.screens.change.newer_image import report_newer_images
@@ -57,6 +57,8 @@ def open_prompt(workspace: Workspace, what: str, keys: tuple[Key, ...], label: s
             workspace.open_dialog(ConnectDialog(workspace, keys[0]))
         case "disconnect":
             disconnect(workspace, *keys)
+        case "container-disconnect":
+            choose_disconnect(workspace, keys[0])
         case "network-remove":
             workspace.start_task(remove(workspace, keys[0]), "networks")
         case "prune":

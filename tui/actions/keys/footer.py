@@ -34,7 +34,8 @@ def footer_actions(
     searched = bool(context.location.filter)
     # A page's own keys come before the actions on its object.
     ranked.sort(key=lambda action: not action.needs_page)
-    for action in sorted(ranked, key=lambda a: (a.heading != "Page", not (searched and a.searching), a.footer)):
+    ranked.sort(key=lambda action: (not action.leads_footer(context), action.footer))
+    for action in sorted(ranked, key=lambda a: (a.heading != "Page", not (searched and a.searching))):
         if _arrives(keymap, action) and action.keys[0] not in by_key and (searched or not action.searching):
             by_key[action.keys[0]] = action
     return tuple(by_key.values())

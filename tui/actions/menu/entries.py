@@ -108,6 +108,8 @@ def first_page(entries: Sequence[MenuEntry]) -> list[list[MenuEntry]]:
 def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[MenuEntry]:
     if action.id == "palette" or action.id.startswith("move."):
         return
+    if action.footer_title and action.leads_footer(context):
+        action = replace(action, title=action.footer_title(context))
     is_near = action.kinds or action.section or action.heading == "Page" or (action.views and action.footer)
     distance = Distance.SELECTION if is_near else Distance.PROGRAM
     note = f":{action.verb}" if action.verb else ""

@@ -26,6 +26,13 @@ def _can_connect(context: ActionContext) -> Applies:
     return True
 
 
+def _can_disconnect(context: ActionContext) -> Applies:
+    if (can_connect := _can_connect(context)) is not True:
+        return can_connect
+    container = selected(context)
+    return bool(isinstance(container, Container) and container.networks) or "the container is on no network"
+
+
 def _accepts_containers(context: ActionContext) -> Applies:
     """Returns ``True`` if containers can be connected to the selected network, or else a message why not."""
     network = selected(context)
@@ -152,7 +159,8 @@ NETWORKS: tuple[ActionSpec, ...] = (
         "network-create",
         "Creates a network; checks its subnets against the networks and routes of every node.",
         title="new network",
-        footer=5,
+        footer=2,
+        footer_title=lambda _: "new",
         when=always,
     ),
     ActionSpec(
@@ -216,6 +224,19 @@ NETWORKS: tuple[ActionSpec, ...] = (
         when=_can_connect,
         run=Prompts("connect"),
     ),
+    ActionSpec(
+        id="container.disconnect",
+        title="disconnect from network",
+        help="Disconnects the container from one of its networks; first shows what would break.",
+        section="Network",
+        kinds=frozenset({Kind.CONTAINER}),
+        views=frozenset({"containers"}),
+        synonyms="detach leave",
+        changes=True,
+        low_priority=True,
+        when=_can_disconnect,
+        run=Prompts("container-disconnect"),
+    ),
     _on_endpoint(
         id="endpoint.connect",
         title="connect",
@@ -240,6 +261,8 @@ NETWORKS: tuple[ActionSpec, ...] = (
         keys=("ctrl+d",),
         multi_target=True,
         footer=8,
+        footer_title=lambda context: "disconnect" if _scope_container(context) else "remove",
+        leads_footer=lambda context: _scope_container(context) is not None,
         when=_removable,
         run=_remove,
     ),

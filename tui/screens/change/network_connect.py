@@ -13,7 +13,7 @@ from backends.change.network.requests import NetworkConnect, NetworkDisconnect
 from backends.change.network.users import name_of, seen_from
 from backends.change.network_survey import Survey, survey
 from backends.change.request import Request
-from backends.model import Endpoint, Key, Kind, Snapshot
+from backends.model import Container, Endpoint, Key, Kind, Network, Snapshot
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
@@ -24,6 +24,7 @@ from tui.forms.network.connect import container_of, container_text, network_of, 
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
+from tui.screens.name_picker import NamePicker
 from tui.text.fit import fit, line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, line
 from tui.views.render import RenderContext
@@ -315,6 +316,38 @@ def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapsho
             end = Endpoint(container_id="", name="an unknown endpoint", ipv4=address)
             networks[network_id] = changed(network, endpoints=(*network.endpoints, end))
     return replace(snapshot, networks=MappingProxyType(networks)) if taken else snapshot
+
+
+class _NetworkPicker(NamePicker):
+    headings = ("NETWORK", "ADDRESS")
+
+    def __init__(self, ui: ChangeDialogUi, container: Container, networks: Sequence[Network]) -> None:
+        keys = {network.name: network.key for network in networks}
+        super().__init__(ui, sorted(keys), lambda name: disconnect(ui, keys[name], container.key))
+        self._container = container
+
+    def title(self) -> str:
+        return f"Disconnect {self._container.name} from a network"
+
+    def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
+        address = next((one.ipv4 or one.ipv6 for one in self._container.networks if one.network == name), "")
+        return line(name), line((address, "muted"))
+
+
+def choose_disconnect(ui: ChangeDialogUi, key: Key) -> None:
+    """Disconnects a container from its only network, or from the one that the user chooses."""
+    snapshot = ui.ctx.snapshot
+    if (container := snapshot.containers.get(key.id)) is None:
+        ui.show_message("The container no longer exists.", bad=True)
+        return
+    related = relations(snapshot)
+    networks = [network for network in snapshot.networks.values() if related.attachment(container, network)]
+    if len(networks) > 1:
+        ui.open_dialog(_NetworkPicker(ui, container, networks))
+    elif networks:
+        disconnect(ui, networks[0].key, key)
+    else:
+        ui.show_message(f"No network of {container.name} is known.", bad=True)
 
 
 def disconnect(ui: ChangeDialogUi, network_key: Key, holder: Key) -> None:

@@ -24,7 +24,7 @@ WIDTHS = (20, 40, 60, 80, 100, 120, 160, 200)
 def test_the_footer_shows_the_keys_of_the_list() -> None:
     # GIVEN a selected service WHEN the footer is drawn at 160 THEN its keys come first, help at the end
     row = plain(footer(KEYMAP, on(WEB), 160, kind=Kind.SERVICE))
-    assert row.startswith(" w why   l logs   x shell   e edit   s scale   enter tasks   i image   r restart   ^l roll")
+    assert row.startswith(" w why   l logs   x shell   e edit   s scale   n new   enter tasks   i image   r restart")
     assert row.endswith("^p actions  : command  ? help ")
     assert len(row) == 160
 
@@ -32,7 +32,7 @@ def test_the_footer_shows_the_keys_of_the_list() -> None:
 def test_the_footer_of_a_narrow_screen_is_shorter() -> None:
     # GIVEN 80 columns WHEN the footer is drawn THEN the first keys that fit are there, closer together
     row = plain(footer(KEYMAP, on(WEB), 80, kind=Kind.SERVICE))
-    assert row.startswith(" w why  l logs  x shell  e edit  s scale  / filter")
+    assert row.startswith(" w why  l logs  x shell  e edit  s scale  n new  / filter")
     assert row.endswith("^p actions  ? help ")
 
 
