@@ -38,6 +38,12 @@ class Constraint(Struct, frozen=True):
         return f"{self.key}{'==' if self.equal else '!='}{self.value}"
 
     @property
+    def is_valid(self) -> bool:
+        """Whether Swarm knows the key."""
+        lower = self.key.lower()
+        return lower in _NODE_FIELDS or lower.startswith(("node.labels.", "engine.labels."))
+
+    @property
     def subject(self) -> str:
         """What the constraint tests for, as display text such as ``label disk=ssd`` or ``role manager``."""
         lower = self.key.lower()
@@ -54,6 +60,12 @@ def parse_constraint(text: str) -> Constraint | None:
         if separator:
             return Constraint(key.strip(), operator == "==", value.strip())
     return None
+
+
+def loose_constraint(text: str) -> Constraint | None:
+    """Like ``parse_constraint``, but also reads ``key=value``, and requires both a key and a value."""
+    constraint = parse_constraint(text) or parse_constraint(text.replace("=", "==", 1))
+    return constraint if constraint is not None and constraint.key and constraint.value else None
 
 
 def satisfies(node: Node, constraint: Constraint) -> bool:

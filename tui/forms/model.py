@@ -149,7 +149,7 @@ class Form:
     @property
     def values(self) -> dict[str, tuple[str, ...]]:
         """The field values as the docker CLI spells them, excluding empty ones."""
-        key = (dict(self._raw), self.fetched)
+        key = (dict(self._raw), self.fetched, self.ctx.snapshot.nodes)
         if self._spelled[0] != key:
             typed = cleaned(self._raw)
             self._spelled = (key, {name: tuple(self._spell(name, text) for text in typed[name]) for name in typed})
@@ -160,7 +160,7 @@ class Form:
         if field is None or text in self.initial_values.get(name, ()):
             return text
         try:
-            return field.spelled(text, self.environment.environ) or text
+            return field.spec.spell(field.spelled(text, self.environment.environ), self.ctx.snapshot) or text
         except BadValue:
             return text  # validation reports it
 
@@ -554,10 +554,12 @@ class Form:
         self.close_list()
         if moved_only:
             return
-        if field.has_options:
-            implied = field.spec.implies(edit.text)
-            self._raw = {**self._raw, **implied}
-            values = implied.get(field.name) or (self._typed_option(field, edit.text),)
+        implied = field.spec.implies(edit.text, self._raw)
+        self._raw = {name: texts for name, texts in {**self._raw, **implied}.items() if texts}
+        if field.name in implied:
+            values = implied[field.name] or ("",)
+        elif field.has_options:
+            values = (self._typed_option(field, edit.text),)
         elif field.input_type is not InputType.LIST:
             values = (edit.text,)
         elif not self.by_rows(field):

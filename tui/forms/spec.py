@@ -159,8 +159,10 @@ class FieldSpec:
     """What else finds the field, separated by ``", "``: Compose's key, other commands' flags, and common words."""
     syntax: str = ""
     """Shows how to write a value, if the field accepts more than its flag's type says."""
-    implies: Callable[[str], Values] = lambda _: {}
-    """Returns the values of all fields that text typed into this choice stands for, as ``on-failure:3`` does."""
+    implies: Callable[[str, Values], Values] = lambda *_: {}
+    """Given typed text and the form's values, returns the fields that the text sets, as ``on-failure:3`` does."""
+    spell: Callable[[str, Snapshot], str] = lambda text, _: text
+    """Converts a shorthand that only this field accepts to the docker CLI's spelling."""
     hint: FieldHint = lambda _: None
     """Returns the hint shown to the right of the value, such as ``✓ free``."""
     below: FieldHint = lambda _: None
@@ -282,6 +284,8 @@ class FormSpec:
 
     Each appears at the field named by ``Diagnostic.flag``.
     """
+    missing: Callable[[FormView], Iterable[str]] = lambda _: ()
+    """Returns the empty fields that are required only because of the other fields' values."""
     compiled: Callable[[Any, CommandEnvironment], object] = lambda *_: None
     """Validates the form's docker command by building its Engine API request body, without contacting an engine.
 

@@ -90,7 +90,8 @@ def validate(view: FormView) -> Validation:
     diagnostics += [_at_field(as_diagnostic(cause), fields) for cause in refused]
     # Deduplicate; most severe first, otherwise in the order found.
     findings = tuple(sorted(dict.fromkeys(diagnostics), key=lambda finding: -finding.severity))
-    missing = tuple(name for name in fields if name in whole.missing)
+    empty = {*whole.missing, *spec.missing(view)}
+    missing = tuple(name for name in fields if name in empty)
     node = view.ctx.snapshot.nodes.get(spec.engine.node(view))
     if sent is not None and node is not None and node.id != view.ctx.snapshot.node_id:
         sent = replace(sent, node=node.name)

@@ -26,7 +26,7 @@ from backends.change.verb import CheckContext
 from backends.model import Kind, Mode, Network, Node, Service, Snapshot
 from backends.model.spec import Spec, nested
 from backends.model.wire import decode
-from backends.state.constraints import parse_constraint, satisfies
+from backends.state.constraints import loose_constraint, parse_constraint, satisfies
 from backends.state.placement import placement, placement_after_update
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
@@ -252,15 +252,24 @@ def _missing_plugin(kind: str, driver: str, snapshot: Snapshot, flag: str) -> It
         yield error(message, flag, choose_from(listing(sorted(have), 8)))
 
 
+def _corrected(text: str) -> str:
+    """Suggests the constraint that text without a valid operator, such as ``storage=nvme``, probably means."""
+    typed = loose_constraint(text)
+    if typed is None:
+        return Example("such as node.role==worker")
+    if typed.is_valid:
+        return f"use {typed.text}"
+    return f"use {'node' if f'node.{typed.key.lower()}' in _CONSTRAINT_KEYS else 'node.labels'}.{typed.text}"
+
+
 def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
     flag, nodes = checked.flag("constraint"), list(snapshot.nodes.values())
     constraints = {text: parse_constraint(text) for text in checked.service.constraints}
     for text, constraint in constraints.items():
         if constraint is None or not constraint.key:
-            yield error("constraint expected one operator from ==, !=", flag, Example("such as node.role==worker"))
+            yield error("constraint expected one operator from ==, !=", flag, _corrected(text))
             continue
-        key = constraint.key.lower()
-        if key not in _CONSTRAINT_KEYS and not key.startswith(("node.labels.", "engine.labels.")):
+        if not constraint.is_valid:
             message = f"No node can match {text}: {constraint.key} is not a valid constraint key."
             yield error(message, flag, choose_from(listing((*_CONSTRAINT_KEYS[:3], "node.labels.NAME"))))
         elif nodes and not any(satisfies(node, constraint) for node in nodes):

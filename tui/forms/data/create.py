@@ -61,7 +61,7 @@ def _locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Checks that the form for a new config or secret has content, as text or as a file but not both.
+    """Checks that the form for a new config or secret does not have content both as text and as a file.
 
     Also rejects the placeholder that stands in for a secret's value when the form is restored from a saved draft.
     """
@@ -70,9 +70,12 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
         return (error("The content is given twice.", "text", "clear this field or the file field"),)
     if text == HIDDEN and noun_of(view) == "secret":
         return (error("The form was restored without its secret value: type it again.", "text"),)
-    if view.list(view.spec.essentials[0]) and not text and not file and not view.text("driver"):
-        return (error("There is no content yet.", "text", "type it, or enter a file path"),)
     return ()
+
+
+def missing(view: FormView) -> tuple[str, ...]:
+    """The content must be typed, unless a file or a driver supplies it."""
+    return () if any(view.text(name) for name in ("text", "FILE", "driver")) else ("text",)
 
 
 def _check_file(request: DataCreate, environment: CommandEnvironment) -> None:
@@ -123,6 +126,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         extra=ExtraFields((_text_flag(noun),), _to_flags, _from_flags, _locate, _into),
         side=_side,
         checks=checks,
+        missing=missing,
         compiled=_check_file,
     )
 

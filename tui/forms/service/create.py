@@ -8,15 +8,23 @@ from backends.change.service.requests import ServiceCreate
 from backends.change.verbs import verb_for
 from tui.forms.lines import free_hint
 from tui.forms.service import facts
-from tui.forms.spec import FieldSpec, FormSpec, Values
+from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, Values
 
 
-def _attempts(typed: str) -> Values:
+def _attempts(typed: str, _: Values) -> Values:
     """Splits ``on-failure:3``, the spelling of ``docker run`` and Compose, between the two fields of a service."""
     condition, _, attempts = typed.strip(" '\"").partition(":")
     if condition != "on-failure" or not attempts:
         return {}
     return {"restart-condition": (condition,), "restart-max-attempts": (attempts,)}
+
+
+def _mode(typed: str, values: Values) -> Values:
+    """Takes ``global`` in Replicas as the mode, whose field is not on the first page. Other text undoes that."""
+    word = typed.strip(" '\"").lower()
+    if word in ServiceCreate.flags["mode"].choices:
+        return {"mode": (word,), "replicas": ()}
+    return {"mode": ()} if facts.is_global(values) else {}
 
 
 FIELDS = {
@@ -43,12 +51,19 @@ FIELDS = {
     "name": FieldSpec(
         hint=free_hint("name", "random if empty"), offer=facts.name_offer, words="service name, container_name"
     ),
-    "replicas": FieldSpec(hint=facts.replicas_hint, words="scale, count, instances, copies"),
+    "replicas": FieldSpec(
+        hint=facts.replicas_hint,
+        words="scale, count, instances, copies",
+        syntax="a number, or global",
+        implies=_mode,
+        default=lambda view: view.text("mode") if facts.is_global(view.values) else "",
+    ),
     "network": FieldSpec(
         "Networks",
         hint=facts.network_hint,
+        below=facts.network_below,
         words="alias, aliases, network-alias, net, overlay, attach, connect, network_mode",
-        syntax="NAME or NAME,alias=ALIAS",
+        syntax=f"NAME or {facts.ALIAS_SYNTAX}",
     ),
     "publish": FieldSpec(
         "Publish",
@@ -76,6 +91,7 @@ FIELDS = {
         "node.role==worker, node.labels.zone!=a. A node must match all of them.",
         hint=facts.constraint_hint,
         below=facts.constraint_below,
+        spell=facts.label_constraint,
         words="placement.constraints, node, pin, role, node label, manager, worker",
     ),
     "limit-memory": FieldSpec(
@@ -153,6 +169,7 @@ SPEC = FormSpec(
     ),
     fields=FIELDS,
     sections={Section.RESOURCES: "Resource limits"},
+    extra=ExtraFields(locate=facts.advise_editing),
     side=facts.side,
     checks=facts.checks,
     compiled=new_spec,

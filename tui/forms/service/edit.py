@@ -333,6 +333,7 @@ def key_of(request: Request, snapshot: Snapshot) -> Key | None:
 
 def _fields() -> dict[str, FieldSpec]:
     fields = {**create.FIELDS, "force": FieldSpec("Force restart"), "name": FieldSpec()}
+    fields["replicas"] = replace(fields["replicas"], syntax="", implies=FieldSpec().implies)  # the mode is fixed
     return fields | {name: replace(fields.get(name, FieldSpec()), read_only_reason=why) for name, why in FIXED.items()}
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from typing import Any
 
 from backends.change.cli.flag_error import BadCommand, BadValue
@@ -14,17 +15,19 @@ from backends.change.service.compile import new_spec
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.service.references import CONFIG, SECRET
 from backends.change.service.requests import ServiceCreate
-from backends.model import Kind, Network, Service
-from backends.state.constraints import matching_nodes
+from backends.model import Kind, Network, Service, Snapshot
+from backends.state.constraints import loose_constraint, matching_nodes
 from backends.state.placement import Placement, placement_after_update
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 from tui.forms.lines import alert, and_more, good, heading, pair, quiet
-from tui.forms.spec import FieldOffer, FormView, cached
+from tui.forms.spec import FieldOffer, FormView, Values, cached
 from tui.text.ago import number, size
 from tui.text.fit import wrap_line
 from tui.text.span import Line, line
 from tui.text.symbols import sym
+
+ALIAS_SYNTAX = "NAME,alias=ALIAS"
 
 
 def edited_id(view: FormView) -> str:
@@ -140,6 +143,18 @@ def name_offer(view: FormView) -> FieldOffer | None:
     return FieldOffer.first_of(f"{stem}{n}" for n in range(start, start + len(taken) + 1) if f"{stem}{n}" not in taken)
 
 
+def advise_editing(view: FormView, finding: Diagnostic) -> Diagnostic:
+    """If the service's name is taken, names the key that edits it instead of the docker command."""
+    if finding.flag != "name" or name_offer(view) is None:
+        return finding
+    key = view.ctx.keys.get("service.edit", "e")
+    return replace(finding, suggestion=f"use another name, or edit that service with {key} in Services")
+
+
+def is_global(values: Values) -> bool:
+    return values.get("mode") in (("global",), ("global-job",))
+
+
 def replicas_hint(view: FormView) -> Line | None:
     """Returns the hint for the replicas field: how many nodes can run the service."""
     svc, where = service(view), placement_of(view)
@@ -160,8 +175,10 @@ def network_hint(view: FormView) -> Line | None:
     """Returns the hint shown beside the network field of the service form.
 
     If one network is chosen, the hint is its driver and subnets. Otherwise it says how many of the swarm's networks are
-    chosen, such as ``2 of 5``.
+    chosen, such as ``2 of 5``. A focused field that is empty shows the syntax of aliases instead.
     """
+    if view.focused == "network" and not view.list("network"):
+        return quiet(ALIAS_SYNTAX)
     svc = service(view)
     if svc is None or not view.is_valid("network"):
         return None
@@ -170,6 +187,11 @@ def network_hint(view: FormView) -> Line | None:
         return good(f"{networks[0].driver} {', '.join(networks[0].subnets)}".strip())
     total = sum(1 for n in view.snapshot.networks.values() if n.is_swarm and not n.ingress)
     return quiet(f"{len(svc.networks)} of {total}")
+
+
+def network_below(view: FormView) -> Line | None:
+    """Shows the syntax of aliases while the hint beside the focused field describes its networks."""
+    return quiet(f"{ALIAS_SYNTAX} adds a DNS name") if view.focused == "network" and view.list("network") else None
 
 
 def publish_hint(view: FormView) -> Line | None:
@@ -240,6 +262,14 @@ def exist(name: str) -> Callable[[FormView], Line | None]:
     return hint
 
 
+def label_constraint(text: str, snapshot: Snapshot) -> str:
+    """Converts ``storage=nvme`` to ``node.labels.storage==nvme`` if a node has the label ``storage``."""
+    typed = loose_constraint(text)
+    if typed is None or typed.is_valid or not any(typed.key in node.labels for node in snapshot.nodes.values()):
+        return text
+    return f"node.labels.{typed.text}"
+
+
 def constraint_hint(view: FormView) -> Line | None:
     """Returns the hint for the placement constraints: how many nodes match, such as ``✓ matches 2 of 6``."""
     texts = view.list("constraint")
@@ -302,7 +332,7 @@ def checks(view: FormView) -> Iterator[Diagnostic]:
             except BadValue:
                 continue
             if referenced and referenced not in names:
-                create = f"{view.ctx.keys.get('form.offer', '^o')} offers to create it"
+                create = f"{view.ctx.keys.get('form.offer', '^o')} offers to create it" * (view.focused == name)
                 suggestion = "; ".join(filter(None, (create, choose_from(listing(names, 5)))))
                 yield Diagnostic(f"{name} {referenced} not found", name, DiagnosticLevel.ERROR, suggestion)
 

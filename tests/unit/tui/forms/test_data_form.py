@@ -54,7 +54,7 @@ def test_a_pasted_text_stays_as_it_is() -> None:
 def test_a_file_or_a_text_but_not_both() -> None:
     form = make("config-create")
     type_in(form, "motd")
-    assert messages(form, "text") == ["There is no content yet."]
+    assert (messages(form, "text"), form.validation.missing, form.validation.request) == ([], ("text",), None)
     form.set("FILE", ("/nowhere",))
     assert messages(form, "FILE") == ["open /nowhere: no such file or directory"]
     form.set("text", ("hello",))
