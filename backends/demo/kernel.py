@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface
 from typing import NamedTuple
 
+from backends.change.network.driver_options import DEFAULT_MTU, ENCRYPTED, MTU, overlay_mtu
 from backends.demo.endpoints import FakeEndpoint, endpoint_index, is_up
 from backends.demo.engine_json import Obj
 from backends.demo.sockets import OUTSIDE, bridge_address, listens
@@ -41,9 +42,9 @@ LOOPBACK = Nic("lo", 1, 65536, "", "127.0.0.1/8")
 
 
 def mtu_of(network: Obj) -> int:
-    configured = (network["Options"] or {}).get("com.docker.network.driver.mtu")
-    defaults = {"overlay": 1424 if "encrypted" in (network["Options"] or {}) else 1450}
-    return int(configured or defaults.get(network["Driver"], 1500))
+    options = network["Options"] or {}
+    mtu = int(options.get(MTU) or DEFAULT_MTU)
+    return overlay_mtu(mtu, ENCRYPTED in options) if network["Driver"] == "overlay" else mtu
 
 
 def interfaces_of(world: World, host: FakeHost, container: Obj | None) -> list[Nic]:

@@ -479,3 +479,39 @@ async def test_address_count_follows_connect_and_disconnect() -> None:
         await s.see("Disconnect cert-watcher from quay?", "loses its address")
         await s.press("y")
         await used("0")
+
+
+async def test_container_is_disconnected_from_its_menu() -> None:
+    async with stage("containers") as s:
+        # GIVEN a container on two networks
+        await s.until(lambda: any(c.name == "registry-cache" for c in _containers(s)), "it")
+        await s.line("docker network connect myoverlaynetwork registry-cache")
+        await s.see("registry-cache connected to myoverlaynetwork")
+        await s.until(lambda: any(c.name == "registry-cache" and c.networks[1:] for c in _containers(s)), "both")
+        s.cursor("registry-cache")
+        # WHEN the menu's first match is run, and a network is chosen
+        await s.press("ctrl+p", *"disconnect", "enter")
+        await s.see("Disconnect registry-cache from a network")
+        await s.press(*"myo", "enter")
+        await s.see("Disconnect registry-cache from myoverlaynetwork?")
+        await s.press("y")
+        # THEN it leaves that network, and the list of its networks shows the key
+        await s.see("registry-cache disconnected from myoverlaynetwork")
+        s.app.workspace.go(Location("networks", (_key(s, "registry-cache"),)))
+        await s.see("^d disconnect")
+
+
+async def test_the_edit_form_closes_when_its_procedure_starts() -> None:
+    async with stage("networks", size=(80, 24)) as s:
+        # GIVEN an edited overlay
+        s.cursor("myoverlaynetwork")
+        await s.see("n new  a connect  e edit")
+        await s.press("E")
+        await s.see("it is recreated under its name")
+        await s.type("1400")
+        await s.see("containers get 1350")
+        # WHEN its plan is confirmed THEN the list is behind the procedure's dialog
+        await s.press("ctrl+s")
+        await s.see("default → 1400")
+        await s.press("y")
+        await s.until(lambda: s.app.workspace.location.view == "networks", "the list")

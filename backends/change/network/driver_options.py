@@ -17,6 +17,7 @@ BUILT_IN = ("bridge", "overlay", "macvlan", "ipvlan")
 #: Drivers with exactly one network per node.
 SINGLE = ("host", "null")
 MTU = "com.docker.network.driver.mtu"
+DEFAULT_MTU = 1500
 ENCRYPTED = "encrypted"
 PARENT = "parent"
 VXLAN = "com.docker.network.driver.overlay.vxlanid_list"
@@ -117,3 +118,11 @@ def value_problem(option: DriverOption, value: str) -> str:
 def encrypts_anyway(key: object, value: object) -> bool:
     """Returns whether an overlay option tries to turn encryption off. Docker only checks that the key exists."""
     return key == ENCRYPTED and str(value).lower() in ("false", "0", "no", "off")
+
+
+def overlay_mtu(mtu: int, is_encrypted: bool) -> int:
+    """Returns the MTU that containers get on an overlay whose option is ``mtu``, if the nodes use IPv4.
+
+    As in the driver's ``maxMTU``, VXLAN takes 50 bytes. ESP takes 26 more, and pads to a multiple of 4.
+    """
+    return (mtu - 76) // 4 * 4 if is_encrypted else mtu - 50

@@ -24,7 +24,7 @@ KEYS = {"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT}
 EXTRA = (
     Flag("node", types.STRING, "Node to create it on; overlays exist on all nodes", Section.BASIC),
     Flag("encrypted", types.BOOL, "Encrypt traffic between nodes (--opt encrypted), overlays only", Section.OPTIONS),
-    Flag("mtu", types.STRING, f"Maximum packet size in bytes (--opt {MTU})", Section.OPTIONS),
+    Flag("mtu", types.STRING, f"MTU of the nodes' interfaces, in bytes (--opt {MTU})", Section.OPTIONS),
     Flag("parent", types.STRING, "Parent interface on the node (--opt parent), macvlan and ipvlan", Section.OPTIONS),
 )
 FIELDS = {
@@ -66,12 +66,17 @@ FIELDS = {
     ),
     "mtu": FieldSpec(
         "MTU",
-        "VXLAN adds 50 bytes to each packet: 1450 suits interfaces with an MTU of 1500.",
+        "An overlay subtracts the overhead itself: containers get 50 bytes less, or about 76 if it is encrypted.",
         hint=facts.mtu_hint,
         offer=facts.mtu_offer,
         words="packet size, jumbo",
     ),
-    "parent": FieldSpec(hint=facts.parent_hint, suggest=facts.parent_list, words="interface, nic, vlan"),
+    "parent": FieldSpec(
+        hint=facts.parent_hint,
+        suggest=facts.parent_list,
+        spell=lambda text, _: text.removeprefix(f"{PARENT}="),
+        words="interface, nic, vlan",
+    ),
     "node": FieldSpec("On node", hint=facts.node_hint, choices=facts.nodes),
     "aux-address": FieldSpec(
         "Reserved addresses",
@@ -138,7 +143,11 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
         return finding
     name = next((field for field, key in KEYS.items() if key == finding.key), "")
     typed = {text.partition("=")[0] for text in view.list("opt")}
-    return replace(finding, flag=name) if name and finding.key not in typed else finding
+    if not name or finding.key in typed:
+        return finding
+    if name == "parent" and not view.list(name):
+        finding = replace(finding, suggestion="name an interface, such as eth0")
+    return replace(finding, flag=name)
 
 
 async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:

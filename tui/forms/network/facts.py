@@ -11,12 +11,13 @@ from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from, note, warning
 from backends.change.network import subnets
 from backends.change.network.check import parent_of, suggest_subnets
-from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
+from backends.change.network.driver_options import BUILT_IN, DEFAULT_MTU, MTU, SINGLE, options_of, overlay_mtu
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet, UsedSubnet
 from backends.model import LinkState, Snapshot
 from backends.model.ip_routes import HostInterface, KnownRoutes, NodeRoutes
 from backends.model.network import LAN_DRIVERS
+from backends.model.spec import mapping
 from backends.state.drivers import purpose
 from backends.util.wording import listing, plural
 from tui.forms.lines import good, heading, quiet, wrapped
@@ -31,8 +32,6 @@ from tui.views.details.network.driver_facts import DRIVERS
 _MAX_SUBNETS = 13
 #: Addresses are suggested from this many at the start of a subnet.
 _MAX_OFFERED = 256
-#: Bytes added to each packet by VXLAN, and additionally by ESP on an encrypted overlay.
-VXLAN_BYTES, ESP_BYTES = 50, 30
 
 
 def driver(view: FormView) -> str:
@@ -241,37 +240,29 @@ def _underlay_mtu(view: FormView) -> tuple[int, str, str]:
     return min(links, default=(0, "", ""))
 
 
-def _overhead(view: FormView) -> int:
-    """Returns the bytes that VXLAN and encryption add to each packet; 0 unless the network is an overlay."""
-    if not is_overlay(view):
-        return 0
-    return VXLAN_BYTES + (ESP_BYTES if view.text("encrypted") == "true" else 0)
+def _mtu(view: FormView) -> int:
+    """Returns the network's MTU option, which may also be among the other options; 0 if it is invalid."""
+    text = mapping(view.list("opt")).get(MTU) or view.text("mtu") or str(DEFAULT_MTU)
+    return int(text) if text.isdecimal() and len(text) <= 5 and 68 <= int(text) <= 65535 else 0
 
 
 def mtu_hint(view: FormView) -> Line | None:
-    """Returns the hint beside the MTU field, such as ``✓ fits eth0, 1500`` (a node's interface and its MTU).
-
-    While the field is empty, the hint shows the default MTU.
-    """
-    mtu, name, _ = _underlay_mtu(view)
-    text = view.text("mtu")
-    if not text:
-        return quiet(f"{mtu - _overhead(view) if is_overlay(view) and mtu else 1500} if empty")
-    if not view.is_valid("mtu") or view.errors("mtu"):
+    """Returns the hint beside the MTU field. For an overlay, it says which MTU the containers get."""
+    mtu, (limit, name, _) = _mtu(view), _underlay_mtu(view)
+    if not mtu:
         return None
-    return good(f"fits {name}, {mtu}") if mtu else None
+    gets = f"containers get {overlay_mtu(mtu, view.text('encrypted') == 'true')}" if is_overlay(view) else ""
+    if not view.text("mtu"):
+        return quiet("; ".join(filter(None, (f"{mtu} if empty", gets))))
+    if not limit or view.errors("mtu"):
+        return quiet(gets) if gets else None
+    return good("; ".join(filter(None, (gets, f"fits {name}, {limit}"))))
 
 
 def mtu_offer(view: FormView) -> FieldOffer | None:
-    """Suggests an MTU for the new network if the form's MTU field has an error or warning.
-
-    The suggestion starts from the smallest MTU of the interfaces that connect the nodes. Any VXLAN and encryption
-    overhead is subtracted.
-    """
-    mtu, _, _ = _underlay_mtu(view)
-    if not mtu or not view.errors("mtu"):
-        return None
-    return FieldOffer.first_of([str(mtu - _overhead(view))])
+    """Suggests the smallest MTU of the interfaces that connect the nodes, if the field has an error or warning."""
+    limit, _, _ = _underlay_mtu(view)
+    return FieldOffer.first_of([str(limit)]) if limit and view.errors("mtu") else None
 
 
 def encrypted_hint(view: FormView) -> Line | None:
@@ -300,15 +291,10 @@ def checks(view: FormView) -> Iterator[Diagnostic]:
         yield warning(f"Not checked against any node's routes. {first}: {why}.", "subnet")
     elif view.list("subnet") and routes.missing:
         yield note(f"Not checked against the routes of {listing([name for name, _ in routes.missing])}.", "subnet")
-    mtu, name, node = _underlay_mtu(view)
-    mtu_text = view.text("mtu")
-    if mtu_text.isdecimal() and mtu and 68 <= int(mtu_text[:6]) <= 65535 and int(mtu_text) + _overhead(view) > mtu:
-        adds = f", and VXLAN adds {_overhead(view)} bytes" if is_overlay(view) else ""
-        yield warning(
-            f"{name} on {node} has an MTU of {mtu}{adds}: larger packets would be fragmented or lost.",
-            "mtu",
-            f"use {mtu - _overhead(view)}",
-        )
+    limit, name, node = _underlay_mtu(view)
+    if 0 < limit < _mtu(view) and (view.text("mtu") or is_overlay(view)):
+        message = f"{name} on {node} has an MTU of {limit}: larger packets would be fragmented or lost."
+        yield warning(message, "opt" if MTU in mapping(view.list("opt")) else "mtu", f"use {limit}")
     request = view.request
     if isinstance(request, NetworkCreate):
         yield from _parents(view, request)

@@ -156,10 +156,10 @@ def test_oversized_mtu_is_reported_with_an_offer() -> None:
     form = _form(NETWORK="n", driver="overlay", mtu="1450", here="mtu")
     # THEN there is a finding, and an MTU that fits is offered
     finding = next(f for f in form.findings if f.flag == "mtu")
-    assert finding.message.startswith("eth0 on w1 has an MTU of 1400, and VXLAN adds 50 bytes")
+    assert finding.message.startswith("eth0 on w1 has an MTU of 1400: larger packets")
     assert form.accept_offer()
-    assert form.values["mtu"] == ("1350",)
-    assert _text(SPEC.fields["mtu"].hint(form.view)) == "✓ fits eth0, 1400"
+    assert form.values["mtu"] == ("1400",)
+    assert _text(SPEC.fields["mtu"].hint(form.view)) == "✓ containers get 1350; fits eth0, 1400"
     # WHEN it is not a number THEN the same field has an error
     form.fill({**form.values, "mtu": ("lots",)})
     assert [f.flag for f in form.findings if f.severity is DiagnosticLevel.ERROR] == ["mtu"]
@@ -256,10 +256,11 @@ def test_encrypted_false_warns_that_docker_encrypts() -> None:
         ({"driver": "bridge", "encrypted": "true"}, "encrypted"),
         ({"driver": "macvlan"}, "parent"),
         ({"driver": "macvlan", "parent": "no interface/name"}, "parent"),
-        ({"driver": "overlay", "opt": "encrypted=maybe"}, "opt"),
+        ({"driver": "overlay", "mtu": "1400", "opt": "encrypted=maybe"}, "opt"),
         ({"driver": "overlay", "opt": "com.docker.network.driver.mtu=many"}, "opt"),
         ({"driver": "ipvlan", "parent": "eth0", "opt": "ipvlan_mode=l4"}, "opt"),
-        ({"driver": "overlay", "opt": "mtu=1400"}, "opt"),
+        ({"driver": "overlay", "mtu": "1400", "opt": "mtu=1400"}, "opt"),
+        ({"driver": "overlay", "opt": "com.docker.network.driver.mtu=9000"}, "opt"),
     ],
 )
 def test_option_error_is_on_the_field_where_it_was_typed(values: dict[str, str], field: str) -> None:
@@ -308,3 +309,20 @@ def test_a_bridge_is_offered_the_subnets_that_are_free_on_its_node() -> None:
 def test_reserved_addresses_are_offered_from_the_free_ones() -> None:
     form = _form(subnet="10.7.0.0/24", gateway="10.7.0.2", aux_address="nas=10.7.0.3")
     assert SPEC.fields["aux-address"].suggest(form.view, "printer=")[0].text == "printer=10.7.0.4"
+
+
+@pytest.mark.parametrize(("encrypted", "gets"), [("", 1450), ("true", 1424)])
+def test_empty_mtu_of_an_overlay_is_1500(encrypted: str, gets: int) -> None:
+    # GIVEN a node whose interface has an MTU of 1400
+    form = _form(NETWORK="n", driver="overlay", encrypted=encrypted, here="mtu")
+    # THEN the hint says what containers get, and the default is too large
+    assert _text(SPEC.fields["mtu"].hint(form.view)) == f"1500 if empty; containers get {gets}"
+    assert [f.suggestion for f in form.view.errors("mtu")] == ["use 1400"]
+
+
+def test_parent_is_an_interface_with_or_without_its_key() -> None:
+    # WHEN it is empty THEN the example is what to type
+    (finding,) = _form(NETWORK="n", driver="macvlan").view.errors("parent")
+    assert finding.suggestion == "name an interface, such as eth0"
+    # WHEN the key is typed too THEN it is sent once
+    assert "--opt parent=eth0 " in _form(NETWORK="n", driver="macvlan", parent="parent=eth0").validation.line

@@ -84,7 +84,10 @@ DRIVERS: tuple[DriverFact, ...] = (
             "Networks are isolated from each other. No broadcasts between nodes, no IPv6 in the routing mesh. "
             "With virtual IPs, use at most a /24 (about 250 addresses)."
         ),
-        (("encrypted", "IPsec between nodes; reduces throughput"), ("com.docker.network.driver.mtu", "default 1450")),
+        (
+            ("encrypted", "IPsec between nodes; reduces throughput"),
+            ("com.docker.network.driver.mtu", "default 1500; containers get 50 less"),
+        ),
         "docker network create --driver overlay --attachable NAME",
     ),
     DriverFact(
