@@ -151,7 +151,8 @@ def guard_facts(volumes: NodeVolumes, until: str = "") -> tuple[tuple[str, str],
     """Returns the row for a plan, if there are volumes. ``until`` is the command that ends a lasting guard."""
     names = _names(volumes)
     when = f"until {until}, on nodes that can be reached" if until else "meanwhile"
-    return (("guards", f"{names} against a prune, with an idle container, {when}"),) if names else ()
+    noun = "volumes" if len({name for own in volumes.values() for name in own}) > 1 else "volume"
+    return (("guards", f"the {noun} {names} against a prune, with an idle container, {when}"),) if names else ()
 
 
 def stop_facts(compiled: Compiled, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:

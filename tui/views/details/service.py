@@ -211,8 +211,9 @@ def _networks(sheet: Sheet, service: Service) -> None:
     for row, network in zip_longest(network_rows, networks):
         sheet.rows.append(row)
         if network is not None and not network.ingress:
-            dns_names = ", ".join((service.name, *related.aliases(service, network)))
-            sheet.text(("names  ", "muted"), dns_names, indent=2, hang=7)
+            aliases = related.aliases(service, network)
+            label = "" if not aliases else "  alias " if len(aliases) == 1 else "  aliases "
+            sheet.text(("name  ", "muted"), service.name, (label, "muted"), ", ".join(aliases), indent=2, hang=6)
     reach = related.reaches(service)
     groups: dict[str, list[str]] = {}
     for other in reach:

@@ -239,7 +239,7 @@ async def test_a_drain_replaces_the_guard_service_until_it_runs_again(swarm, mon
     await swarm.do("stop shop")
     swarm.has_access = True
     prepared = await swarm.plan(f"drain {HOME}")
-    assert dict(prepared.plan.facts)["guards"].startswith("tables against a prune")
+    assert dict(prepared.plan.facts)["guards"].startswith("the volume tables against a prune")
     await swarm.do(prepared)
     assert (holders(swarm), guarded(swarm)) == ([], [(HOME, "tables")])
 

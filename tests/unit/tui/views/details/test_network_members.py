@@ -56,7 +56,7 @@ def test_a_network_shows_only_its_own_aliases() -> None:
 def test_a_service_shows_its_names_below_each_network() -> None:
     page = _page(Kind.SERVICE, "s-web", _manager())
     start = page.index("app 10.0.1.0/24 10.0.1.2")
-    assert page[start + 1 : start + 4] == ["names web, ledger", "lonely 10.0.2.0/24", "names web, till"]
+    assert page[start + 1 : start + 4] == ["name web alias ledger", "lonely 10.0.2.0/24", "name web alias till"]
 
 
 @pytest.mark.parametrize("text", ["ledger", "alias=ledger"])
