@@ -265,7 +265,7 @@ def _health_command(text: str) -> str:
 
 def _replicas(text: str) -> str:
     if text.lower() in ("global", "replicated", "global-job", "replicated-job"):
-        raise BadValue(f'"{text}" is a mode, not a number: clear this field, and type it in Mode')
+        raise BadValue(f'"{text}" is a mode, which only a new service can choose')
     return text
 
 

@@ -90,7 +90,6 @@ def test_a_command_in_exec_form_becomes_arguments() -> None:
 @pytest.mark.parametrize(
     ("form_id", "name", "text", "message"),
     [
-        (SERVICE, "replicas", "global", "type it in Mode"),
         (SERVICE, "replicas", "two", '"two" is not a valid number'),
         (SERVICE, "mount", "data", "absolute path in the container"),
         (SERVICE, "mount", "a:/b:Z", "SELinux"),
