@@ -11,4 +11,6 @@ class TraceOutcome(Value, frozen=True, kw_only=True):
     is_reached: bool = False
     fault: str = ""
     """The ID of the cause."""
+    is_lasting: bool = False
+    """True if the fault cannot be one of a network that has only just been created."""
     message: str = ""

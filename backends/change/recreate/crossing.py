@@ -74,7 +74,20 @@ class Crossing:
         moved_users = [user for user, spec in specs.items() if holder(spec) and not is_on(spec, self.source)]
         await self._start([self._with_present_count(user, specs[user]) for user in moved_users])
         if not self.is_undo:
-            await self._await_update(set(run.state.rolling) & set(run.state.written))
+            await self._await_update(await self._resume_updates())
+
+    async def _resume_updates(self) -> list[str]:
+        """Returns the IDs of the services to wait for. One that Swarm has rolled back gets its stage again."""
+        run = self.run
+        ids = []
+        for id in sorted(set(run.state.rolling) & set(run.state.written)):
+            service = await run.service(id)
+            status = str(nested(service, "UpdateStatus", "State"))
+            if status == "paused" and not is_paused_by_others(service):
+                await run.update_service(id, lambda spec: spec, always=True)
+            if not status.startswith("rollback"):
+                ids.append(id)
+        return ids
 
     @property
     def _direction(self) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -46,6 +47,8 @@ from backends.state.slots import has_finished
 from backends.util.quoting import command_line
 from backends.util.wording import listing, plural
 
+#: The temporary subnet is one of this many, so that an update of another network is unlikely to choose it too.
+_SUBNET_CHOICES = 100
 _HOW = "Docker cannot change a network. Its members move to a temporary one while it is recreated, and then back."
 
 
@@ -240,10 +243,10 @@ def _temporary_subnet(
     length = min((subnet.prefixlen for subnet in own), default=24)
     pools = [base for base, _ in subnets.pools(snapshot, overlay=True)]
     ranges = [(base, min(length, 24)) for base in (*pools, subnets.SWARM_POOL[0], "172.16.0.0/12")]
-    free = subnets.free_subnets(used, ranges, 1)
+    free = subnets.free_subnets(used, ranges, _SUBNET_CHOICES)
     if not free:
         raise refuse("There is no free subnet for the temporary network", "NETWORK", "remove unused networks")
-    return free[0]
+    return free[zlib.crc32(old.name.encode()) % len(free)]
 
 
 def _stays_up(service: Service) -> int:

@@ -1,8 +1,9 @@
-"""Tests an overlay with a trace between two of its tasks, on different nodes if possible."""
+"""Tests an overlay with traces between its tasks, one towards each node."""
 
 from __future__ import annotations
 
-from itertools import permutations
+import asyncio
+from itertools import pairwise
 
 from backends.change.maintenance import steps
 from backends.change.recreate.state import RecreateRun
@@ -14,17 +15,22 @@ from backends.util.errors import BackendError
 #: Seconds for which a failed trace is repeated. The nodes learn of a new task by gossip.
 _SETTLE_TIMEOUT = 15.0
 _RETRY = 2.0
+_MAX_NODES = 8
 
 
 async def trace(run: RecreateRun, network: Network) -> TraceOutcome:
-    """Raises nothing if the nodes cannot be reached: the result is then unknown."""
+    """Returns the worst outcome. It is unknown if a node cannot be reached."""
     snapshot = await steps.read_swarm(run.cluster)
-    pair = _pair(network, snapshot)
-    if pair is None:
+    pairs = _pairs(network, snapshot)
+    if not pairs:
         return TraceOutcome(message="fewer than two tasks run on it")
-    source, target = pair
     run.progress(f"tracing {network.name}")
-    return await run.cluster.reaches(snapshot, source.key, _address(target, network))
+    traces = (run.cluster.reaches(snapshot, source.key, _address(target, network)) for source, target in pairs)
+    return min(await asyncio.gather(*traces), key=lambda outcome: _rank(outcome, run.state.known_fault))
+
+
+def _rank(outcome: TraceOutcome, known_fault: str) -> tuple[bool, bool, bool]:
+    return outcome.fault in ("", known_fault), not outcome.fault, outcome.is_reached
 
 
 async def require_working(run: RecreateRun, network: Network) -> TraceOutcome:
@@ -34,17 +40,17 @@ async def require_working(run: RecreateRun, network: Network) -> TraceOutcome:
         result = await trace(run, network)
         if result.fault in ("", run.state.known_fault):
             return result
-        if run.clock.monotonic() > deadline:
+        if result.is_lasting or run.clock.monotonic() > deadline:
             raise BackendError(f"The trace on the new network failed: {result.message}")
         await run.clock.sleep(_RETRY)
 
 
-def _pair(network: Network, snapshot: Snapshot) -> tuple[Task, Task] | None:
+def _pairs(network: Network, snapshot: Snapshot) -> list[tuple[Task, Task]]:
+    """Returns a ring through one task of each node, since a link with a small MTU may only lose what it receives."""
     tasks = [task for task in relations(snapshot).tasks_in(network.id) if task.is_up and _address(task, network)]
-    by_node = {task.node_id: task for task in sorted(tasks, key=lambda task: (task.service_id, task.slot))}
-    candidates = list(by_node.values()) if len(by_node) > 1 else tasks
-    from_here_first = sorted(candidates, key=lambda task: task.node_id != snapshot.node_id)
-    return next(permutations(from_here_first, 2), None)
+    by_node = {task.node_id: task for task in tasks}
+    ring = [by_node[id] for id in sorted(by_node)][:_MAX_NODES] if len(by_node) > 1 else tasks[:2]
+    return list(pairwise((*ring, ring[0]))) if len(ring) > 1 else []
 
 
 def _address(task: Task, network: Network) -> str:

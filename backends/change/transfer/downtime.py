@@ -92,6 +92,13 @@ async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Sp
             spec = {**spec, "Mode": {"Replicated": {"Replicas": user.replicas}}}
         return stopped(held(change(released(spec)), title, user.homes, nodes))
 
+    # Swarm deletes the tasks of a stopped service at any further update, and nothing then shows that one still runs.
+    current = await run.spec(user.id)
+    if current and is_stopped(current) and holding(current) != current:
+        try:
+            await _wait_for_old_tasks(run, user)
+        except BackendError as error:
+            raise BackendError(f"{user.name} was not changed: {error}") from None
     await run.update_service(user.id, holding)
 
 

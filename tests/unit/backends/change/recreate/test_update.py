@@ -122,6 +122,39 @@ async def test_a_database_never_runs_twice_and_is_guarded(swarm, trace, flags):
     assert "tables against a prune" in dict(prepared.plan.facts)["guards"]
 
 
+async def test_a_database_is_not_updated_again_while_its_old_task_is_stopping(swarm, shop):
+    # Swarm would delete that task, and the new one would start beside its container.
+    def give_up():
+        versions.append(swarm.world.find("service", "db")["Version"]["Index"])
+        swarm.expire_waits()
+
+    versions = []
+    swarm.keep_running()
+    swarm.when(lambda: swarm.replicas() == 0, give_up)
+    swarm.when("undoing", kill)
+    assert await swarm.run(UPDATE) is None
+    assert [swarm.world.find("service", "db")["Version"]["Index"]] == versions
+
+
+async def test_each_node_is_traced_and_a_small_mtu_is_not_tried_again(swarm, shop, trace, monkeypatch):
+    def outcome(snapshot, source, address):
+        is_from_other = snapshot.node_name(snapshot.tasks[source.id].node_id) == OTHER
+        is_new = network(swarm)["Options"].get(MTU)
+        return TraceOutcome(fault="mtu", is_lasting=True, message="Too big.") if is_new and is_from_other else PASSES
+
+    monkeypatch.setattr("backends.change.recreate.tracing._SETTLE_TIMEOUT", 1e9)
+    trace.side_effect = outcome
+    assert "The trace on the new network failed: Too big." in (await swarm.run(UPDATE)).text
+
+
+async def test_a_recovery_resumes_its_own_paused_update_once_that_is_repaired(swarm, shop):
+    swarm.when("removing back from web", lambda: swarm.world.failing.append(("nginx", 1, "broken")))
+    await swarm.kill(UPDATE, "undoing")
+    swarm.world.failing.clear()
+    assert (await swarm.recover(undo=False)).ok
+    assert_settled(swarm, shop, "1400")
+
+
 async def test_an_unused_network_is_only_recreated(swarm, trace):
     await docker(swarm, "network create -d overlay back")
     result = await swarm.do("update-network --attachable back")
