@@ -11,7 +11,7 @@ from tui.forms.service import facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, Values
 
 
-def _attempts(typed: str, _: Values) -> Values:
+def _attempts(typed: str, values: Values) -> Values:
     """Splits ``on-failure:3``, the spelling of ``docker run`` and Compose, between the two fields of a service."""
     condition, _, attempts = typed.strip(" '\"").partition(":")
     if condition != "on-failure" or not attempts:
