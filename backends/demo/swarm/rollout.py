@@ -36,11 +36,12 @@ class Rollouts:
         )
         with_old_ports = live if _ports(spec) != _ports(service["Spec"]) else []
         with_old_ports = [t for t in with_old_ports if not _only_placement_differs(t, template, self.world.nodes)]
+        is_resumed = spec == service["Spec"] and (service.get("UpdateStatus") or {}).get("State") == "paused"
         attributes = self.orchestrator.store_spec(service, spec)
         self.world.changed("service", service)
         self.world.emit_swarm("service", "update", service["ID"], attributes)
         self.orchestrator.sync(service)
-        if differs:
+        if differs or is_resumed:
             self.start(service, rollback=rollback)
         elif with_old_ports:
             self.start(service, rollback=rollback, pending=with_old_ports)
