@@ -104,6 +104,7 @@ async def test_every_verb(trial, tmp_path):
     await _data_is_carried(trial, tmp_path)
     await _marked_nodes(trial)
     await _maintenance(trial)
+    await _updated_network(trial)
     await _no_capacity(trial)
     await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
@@ -283,6 +284,18 @@ async def _maintenance(trial):
     assert {id: service["Spec"] for id, service in trial.state.services.items()} == specs
     await trial.run("", "service rm solo quad books")
     await trial.run("", "node update --availability active manager1")
+
+
+async def _updated_network(trial):
+    # GIVEN an overlay under a service with a volume, and one with two replicas
+    await trial.run("", "network create -d overlay wide")
+    for options in ("--name pair --replicas 2", "--name ledger --mount src=ledger,dst=/db"):
+        await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --network wide {options} {BOX}")
+    # WHEN its MTU changes THEN the plan was right
+    plan = await trial.run("", "dnet-tui update-network --mtu 1400 wide")
+    assert {row.name: row.after for row in plan.rows} == {"ledger": "2 restarts", "pair": "4 rolling updates"}
+    await trial.run("", "service rm pair ledger")
+    await trial.run("", "network rm wide")
 
 
 async def _no_capacity(trial):

@@ -89,9 +89,12 @@ class Crossing:
                 ids.append(id)
         return ids
 
-    @property
-    def _direction(self) -> str:
-        return "on the way back" if self.target.name == self.run.state.name else "on the way to the temporary network"
+    def _round(self, *, is_leaving: bool) -> str:
+        """Says which of the plan's four rolling updates this is."""
+        if self.is_undo or self.run.state.is_full:
+            return ""
+        first = 3 if self.target.name == self.run.state.name else 1
+        return f"rolling update {first + 1 if is_leaving else first} of 4: "
 
     @property
     def _can_bridge(self) -> bool:
@@ -120,7 +123,7 @@ class Crossing:
         run.progress(f"{doing} {listing([service.name for service in services])}")
         for service in services:
             await run.update_service(service.id, lambda spec: change(spec, self.source, self.target))
-        await self._await_update(ids)
+        await self._await_update(ids, self._round(is_leaving=change is moved))
 
     async def _require_safe_update(self, service: Service) -> None:
         if service.id in self.run.state.idle_with_data and service.replicas:
@@ -169,12 +172,12 @@ class Crossing:
         if not self.is_undo:
             await steps.raise_with_causes(self.run, problems)
 
-    async def _await_update(self, ids: Collection[str]) -> None:
-        snapshot = await self._await_tasks(ids)
+    async def _await_update(self, ids: Collection[str], prefix: str = "") -> None:
+        snapshot = await self._await_tasks(ids, prefix)
         if not self.is_undo:
             await steps.require_healthy(self.run, [id for id in ids if id not in self.run.state.failing], snapshot)
 
-    async def _await_tasks(self, ids: Collection[str]) -> Snapshot:
+    async def _await_tasks(self, ids: Collection[str], prefix: str = "") -> Snapshot:
         """Waits until the tasks are on the networks that their specs name. The time limit applies to each task."""
         run = self.run
         shown = ""
@@ -190,7 +193,7 @@ class Crossing:
             if listing(left) != shown:
                 shown = listing(left)
                 since = run.clock.monotonic()
-                run.progress(f"{self._direction}: {shown} still to be replaced")
+                run.progress(f"{prefix}{shown} still to be replaced")
             if run.time_limit is not None and run.clock.monotonic() - since > run.time_limit:
                 text = f"was not updated within {duration(run.time_limit)}"
                 await steps.raise_with_causes(

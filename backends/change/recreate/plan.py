@@ -37,7 +37,7 @@ from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.change.verb import CheckContext
 from backends.model import Network, Service, Snapshot
 from backends.model.ip_routes import SubnetRoute
-from backends.model.spec import forced
+from backends.model.spec import forced, nested
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.advice import can_leave_data, data_nodes, is_located, would_overlap
 from backends.state.data.stores import stores_at_risk
@@ -49,6 +49,7 @@ from backends.util.wording import listing, plural
 
 #: The temporary subnet is one of this many, so that an update of another network is unlikely to choose it too.
 _SUBNET_CHOICES = 100
+_FIELDS = ("TaskTemplate.Networks",)
 _HOW = "Docker cannot change a network. Its members move to a temporary one while it is recreated, and then back."
 
 
@@ -270,7 +271,7 @@ def _rows(state: RecreateState, services: Sequence[Service], snapshot: Snapshot)
     for service in services:
         now = f"{service.running} running"
         if service.id in homes:
-            note = "down each time; stays with its data" if homes[service.id] else "down each time"
+            note = "down each time; keeps its data" if homes[service.id] else "down each time"
             yield ServiceRow(service.name, now, "2 restarts", note, RiskLevel.STOPS)
         elif not service.desired or service.is_stopped:
             yield ServiceRow(service.name, now, "stays stopped")
@@ -321,9 +322,10 @@ async def _calls(
     stops, starts = await users.planned_steps(request, state.stopping, inspector)
     inspector.snapshot = snapshot
     temporary = state.temporary.name
-    rolling_again = _repeated(updates)
+    starts = [_with_network_change(call) for call in starts]
+    rolling_again = [_rolling_again(service) for service in rolling]
     return [
-        _creation(state.temporary, api_version),
+        _creation(state.temporary, api_version, is_temporary=True),
         *_connects(state, temporary, snapshot),
         *updates,
         *stops,
@@ -340,19 +342,33 @@ async def _calls(
     ]
 
 
+def _rolling_again(service: Service) -> ApiCall:
+    """The tasks that it replaces do not exist yet."""
+    start = PredictedEffect(Action.START, "task", owner=service.name, count=service.desired)
+    return ApiCall("POST", f"/services/{segment(service.id)}/update", effects=(start,) if service.desired else ())
+
+
 def _repeated(calls: Sequence[ApiCall]) -> list[ApiCall]:
+    """The second stop deletes the tasks of the first start, so the effects of the first round are all that remains."""
     return [ApiCall(call.method, call.path.partition("?")[0]) for call in calls if not call.reads]
+
+
+def _with_network_change(start: ApiCall) -> ApiCall:
+    name = nested(start.body, "Name")
+    change = PredictedEffect(Action.CHANGE, "service", name, start.parsed.name, fields=_FIELDS)
+    return replace(start, effects=(*start.effects, change))
 
 
 def _as_network_change(call: ApiCall) -> ApiCall:
     """Its tasks are predicted as for a forced update."""
-    fields = ("TaskTemplate.Networks",)
-    effects = (replace(effect, fields=fields) if effect.fields else effect for effect in call.effects)
+    effects = (replace(effect, fields=_FIELDS) if effect.fields else effect for effect in call.effects)
     return replace(call, body=None, effects=tuple(effects))
 
 
-def _creation(network: NetworkSettings, api_version: str) -> ApiCall:
+def _creation(network: NetworkSettings, api_version: str, *, is_temporary: bool = False) -> ApiCall:
     effect = PredictedEffect(Action.CREATE, "network", network.name)
+    if is_temporary:
+        effect = replace(effect, certain=False, note="temporary")
     return ApiCall("POST", "/networks/create", new_network(network.request, api_version), effects=(effect,))
 
 

@@ -101,7 +101,7 @@ async def test_the_plan_shows_each_restart_and_the_compose_line(swarm, trace):
     await swarm.create("idle", "--replicas 0 --network shop_back")
     plan = (await swarm.plan("update-network --subnet 10.7.0.0/24 shop_back")).plan
     assert {row.name: (row.after, row.note) for row in plan.rows} == {
-        "db": ("2 restarts", "down each time; stays with its data"),
+        "db": ("2 restarts", "down each time; keeps its data"),
         "web": ("4 rolling updates", "2 stay up"),
         "burst": ("4 rolling updates", "down each time"),
         "idle": ("stays stopped", ""),
