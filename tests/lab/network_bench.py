@@ -28,12 +28,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--ipvs", action="store_true", help="use virtual IPs and the routing mesh; needs IPVS")
     parser.add_argument("--lab", help="the name of a running lab")
+    parser.add_argument("--images", type=Path, help="the databases' archive, for a machine that cannot build it")
     options = parser.parse_args()
     spec = LabSpec(f"network-{os.getpid()}", SWARM_OF_THREE, sample=False)
     lab = labs.attach(options.lab) if options.lab else labs.up(spec, owner=os.getpid())
     if lab is None:
         parser.error(f"no lab named {options.lab} is running")
     try:
+        load_images(lab, options.images)
         with tempfile.TemporaryDirectory(dir="/dev/shm") as witness:
             _measure(lab, Path(witness), has_ipvs=options.ipvs)
     finally:
@@ -50,7 +52,6 @@ def _measure(lab: Lab, witness: Path, *, has_ipvs: bool) -> None:
     }
     stack = NetworkStack(lab, witness, web, "vip" if has_ipvs else "dnsrr")
     targets = ["web:80:new", "db:5432:new", *([f"{lab.manager.address}:{_PORT}:new"] if has_ipvs else [])]
-    load_images(lab)
     stack.deploy()
 
     def update(*flags: str) -> None:

@@ -15,8 +15,8 @@ STACK, NETWORK = "shop", "shop_back"
 MTU = "com.docker.network.driver.mtu"
 
 
-def load_images(lab: Lab) -> None:
-    archive = database_images.archive()
+def load_images(lab: Lab, archive: Path | None = None) -> None:
+    archive = archive or database_images.archive()
     for node in lab.engines:
         engine_api.request(node.socket, "POST", "/images/load?quiet=1", upload=archive)
 
