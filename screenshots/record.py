@@ -71,7 +71,7 @@ def tour(film: Recorder) -> None:
     film.press("C-p", until="Actions for", seconds=4)
     film.caption = "Change one variable"
     film.type("env")
-    film.press("Enter", until="a add", seconds=1.2)
+    film.press("Enter", until="+ add", seconds=1.2)
     film.press("4", until="back to list", seconds=0.8)
     film.type("debug")
     film.caption = "A risky change shows its effects first"

@@ -51,7 +51,8 @@ def _measure(lab: Lab, witness: Path, *, has_ipvs: bool) -> None:
         "ports": [f"{_PORT}:80"] if has_ipvs else [],
     }
     stack = NetworkStack(lab, witness, web, "vip" if has_ipvs else "dnsrr")
-    targets = ["web:80:new", "db:5432:new", *([f"{lab.manager.address}:{_PORT}:new"] if has_ipvs else [])]
+    # In User Mode Linux, PostgreSQL cannot start 20 processes per second.
+    targets = ["web:80:new", f"{lab.manager.address}:{_PORT}:new" if has_ipvs else "db:5432:new"]
     stack.deploy()
 
     def update(*flags: str) -> None:
