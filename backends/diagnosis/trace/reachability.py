@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, cast
 
-from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.causes import CauseGroup, FaultCause
 from backends.diagnosis.trace.report import TraceVerdict
 from backends.diagnosis.trace.run import trace
 from backends.model import Key, Snapshot
@@ -25,11 +25,9 @@ class _WithSnapshot:
 
 
 async def reachability(cluster: Cluster, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
+    """A fault of the process at the address, such as a full backlog, says nothing against the network."""
     report = await trace(cast(Cluster, _WithSnapshot(cluster, snapshot)), source, address)
-    fault = report.fault.cause.value if report.fault is not None else ""
-    return TraceOutcome(
-        is_reached=report.verdict is TraceVerdict.REACHED,
-        fault=fault,
-        is_lasting=report.fault is not None and report.fault.cause is FaultCause.MTU,
-        message=report.message,
-    )
+    cause = report.fault.cause if report.fault is not None else None
+    if cause is None or cause.spec.group is CauseGroup.DESTINATION:
+        return TraceOutcome(is_reached=report.verdict is TraceVerdict.REACHED, message=report.message)
+    return TraceOutcome(fault=cause.value, is_lasting=cause is FaultCause.MTU, message=report.message)
