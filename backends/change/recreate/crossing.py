@@ -16,6 +16,7 @@ from backends.change.recreate import containers
 from backends.change.recreate.attachments import is_on, joined, moved
 from backends.change.recreate.state import RecreateRun
 from backends.change.run.identity import digest
+from backends.change.stack_change import DependsOn
 from backends.change.transfer import downtime
 from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.model import STOPPED_LABEL, Network, Service, Snapshot, Task
@@ -25,8 +26,8 @@ from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import duration, listing, plural
 
-#: A crossing has four stages. More are needed only if someone else updates the services meanwhile.
-_MAX_STAGES = 12
+#: Beyond one for each rolling service. Most are needed only if someone else updates the services meanwhile.
+_SPARE_STAGES = 11
 #: Seconds between two looks at the tasks.
 _POLL = 1.0
 
@@ -49,7 +50,7 @@ class Crossing:
             await self._catch_up()
         await self._members()
         await containers.join(run, self.source, self.target)
-        for _ in range(_MAX_STAGES):
+        for _ in range(_SPARE_STAGES + len(run.state.rolling)):
             await run.locks.confirm()
             members = await self._members()
             rolling = [service for service in members if service.id in run.state.rolling]
@@ -62,7 +63,10 @@ class Crossing:
             if len(rolling) < len(members):
                 await self._restart({service.id for service in members})
             elif rolling:
-                await self._update(_first_to_leave(rolling), moved, f"removing {self.source.name} from")
+                if self._can_bridge:
+                    await containers.leave(run, self.source)
+                leaving = _first_to_leave(rolling, run.state.depends_on)
+                await self._update(leaving, moved, f"removing {self.source.name} from")
             else:
                 return await containers.leave(run, self.source)
         raise BackendError(f"Someone keeps changing the services on {run.state.name}.", hint="Try again later.")
@@ -234,6 +238,11 @@ def _occupies_a_node(task: Task, snapshot: Snapshot) -> bool:
     return task.holds_resources and node is not None and node.state == "ready"
 
 
-def _first_to_leave(services: Sequence[Service]) -> Sequence[Service]:
-    """A proxy may keep the addresses that it resolved at its start. So those with published ports go first."""
-    return [service for service in services if service.ports] or services
+def _first_to_leave(services: Sequence[Service], depends_on: DependsOn) -> Sequence[Service]:
+    """Callers go first: those that no other depends on, and of these the ones with published ports.
+
+    While a service's last task on a network stops, its name still resolves to the virtual IP there, which refuses.
+    """
+    needed = {name for service in services for name in depends_on.get(service.name, ())}
+    callers = [service for service in services if service.name not in needed] or services
+    return [service for service in callers if service.ports] or callers

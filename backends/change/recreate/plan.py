@@ -86,7 +86,7 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
         old_ids=(network.id,),
         rolling=tuple(service.id for service in rolling),
         stopping=stopping,
-        depends_on=await users.read_depends_on(stopping, inspector),
+        depends_on=await users.read_depends_on(_as_users(services), inspector),
         failing=planning.failing_services(snapshot),
         containers=attached,
         is_full=_is_full(network, rolling, snapshot),
@@ -198,6 +198,10 @@ async def _stopping(services: Sequence[Service], inspector: Inspector, cluster: 
     chosen = [service for service in services if _must_stop(service, inspector.snapshot)]
     located = await users.find_users(inspector, cluster, chosen, places=())
     return DataUsers(tuple(_with_homes(user, inspector.snapshot) for user in located.services))
+
+
+def _as_users(services: Sequence[Service]) -> DataUsers:
+    return DataUsers(tuple(ServiceUser(id=each.id, name=each.name, stack=each.stack) for each in services))
 
 
 def _with_homes(user: ServiceUser, snapshot: Snapshot) -> ServiceUser:
@@ -330,14 +334,14 @@ async def _calls(
         *updates,
         *stops,
         *starts,
-        *([] if state.is_full else rolling_again),
         *(containers.disconnect_call(container, state.name) for container in state.containers),
+        *([] if state.is_full else rolling_again),
         *replacing,
         *_connects(state, state.name, snapshot),
         *rolling_again,
         *_repeated((*stops, *starts)),
-        *rolling_again,
         *(containers.disconnect_call(container, temporary) for container in state.containers),
+        *rolling_again,
         ApiCall("DELETE", f"/networks/{segment(temporary)}"),
     ]
 

@@ -2,10 +2,12 @@
 
 import copy
 from itertools import combinations, count
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from backends.change.recreate import crossing
+from backends.model import Service
 from backends.model.reachability import TraceOutcome
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, cancel, kill
@@ -153,6 +155,30 @@ async def test_a_recovery_resumes_its_own_paused_update_once_that_is_repaired(sw
     swarm.world.failing.clear()
     assert (await swarm.recover(undo=False)).ok
     assert_settled(swarm, shop, "1400")
+
+
+@pytest.mark.parametrize(
+    ("depends_on", "first"),
+    [
+        ({}, ["proxy"]),
+        ({"cron": {"proxy": ""}}, ["api", "cron"]),
+        ({"api": {"cron": "", "proxy": ""}, "cron": {"api": ""}}, ["proxy"]),
+    ],
+)
+def test_callers_leave_first(depends_on, first):
+    services = [
+        Service(id=name, name=name, ports=(Mock(),) if name == "proxy" else ()) for name in ("api", "cron", "proxy")
+    ]
+    assert [service.name for service in crossing._first_to_leave(services, depends_on)] == first
+
+
+async def test_a_container_leaves_before_the_services_that_it_may_call(swarm, shop, monkeypatch):
+    async def leave(run, source):
+        swarm.steps.append(f"containers leave {source.name}")
+
+    monkeypatch.setattr(crossing.containers, "leave", leave)
+    await swarm.do(UPDATE)
+    assert swarm.steps.index(f"containers leave {TEMPORARY}") < swarm.steps.index(f"removing {TEMPORARY} from web")
 
 
 async def test_an_unused_network_is_only_recreated(swarm, trace):
