@@ -109,6 +109,8 @@ class PacketFault(NamedTuple):
     fixed: bool = True
     also: PacketFault | None = None
     """A rule that is harmless by itself, but drops the misdirected packet."""
+    #: False if the lab lacks the target, so that another case must show that the same fix works.
+    runs_fix: bool = True
 
 
 def _rule(ends, node, rule, cause, names="", run="iptables", **more):
@@ -301,7 +303,7 @@ FAULTS = {
         "docker rm -f guest",
         "subnet-overlap",
         "10.30.0.200",
-        fixed=False,
+        runs_fix=False,
     ),
     "bridge drops arp": _nft(
         CACHE, M, "bridge", "forward", "ether type arp drop", "firewall", "inside app ip neigh flush all;"

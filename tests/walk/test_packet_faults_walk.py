@@ -64,7 +64,7 @@ def test_fault_is_named_and_its_fix_works(bench, name):
         is_for_managers = report["fix"].startswith(("docker network create -d overlay", "docker service ", "dnet-tui "))
         assert report["fix_on"] in (("",) if is_for_managers else (fault.node, *(() if fault.fixed else ("",)))), text
         assert bool(report["fix"]) == fault.fixed, text
-        if fault.fixed:
+        if fault.fixed and fault.runs_fix:
             bench.run(fault.node, confirmed(report["fix"]))
             after = bench.trace(fault.ends)
             assert after["verdict"] == "reached", text + json.dumps(after, indent=1, ensure_ascii=False)
