@@ -147,8 +147,10 @@ async def test_the_run_form_knows_the_addresses_of_load_balancers() -> None:
         await s.press("ctrl+o")
         await s.see("✓ free")
         assert form.view.text("ip") not in ("", address)
-        after_ip = form.spec.fields["network"].suggest(form.view, "name=myoverlaynetwork,ip=")
-        assert after_ip[0].text == f"name=myoverlaynetwork,ip={form.view.text('ip')}"
+        view = form.view  # the simulation may have taken that address since
+        free = form.spec.fields["ip"].suggest(view, "")[0].text
+        after_ip = form.spec.fields["network"].suggest(view, "name=myoverlaynetwork,ip=")
+        assert (after_ip[0].text, free != address) == (f"name=myoverlaynetwork,ip={free}", True)
 
 
 async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> None:
