@@ -1,7 +1,8 @@
 """Counts the requests that fail while an overlay's MTU and subnet change: ``python -m tests.lab.network_bench``.
 
 A container on the overlay opens 20 connections per second to each service, by name and without retries. ``web`` has
-two replicas with health checks, and ``db`` is one PostgreSQL. For comparison, the stack is removed and deployed again.
+two replicas with health checks, and ``db`` is one PostgreSQL. For comparison, the docker CLI restarts ``web`` as often
+as the procedure does, and then removes the stack and deploys it again.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import json
 import os
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
@@ -18,7 +20,7 @@ from tests.lab import lab as labs
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.maintenance_bench import CLIENT, PYTHON, SERVER, dnet_tui
-from tests.lab.network_stack import MTU, NETWORK, NetworkStack, load_images
+from tests.lab.network_stack import MTU, NETWORK, STACK, NetworkStack, load_images
 from tests.lab.spec import SWARM_OF_THREE, LabSpec
 
 _PORT = 8002
@@ -58,6 +60,10 @@ def _measure(lab: Lab, witness: Path, *, has_ipvs: bool) -> None:
     def update(*flags: str) -> None:
         assert dnet_tui(lab, "update-network", "--yes", "--timeout=120", *flags, NETWORK) == 0
 
+    def restart() -> None:
+        for _ in range(4):
+            lab.manager.docker("service", "update", "--quiet", "--force", f"{STACK}_web", timeout=600)
+
     def redeploy() -> None:
         lab.manager.docker("network", "disconnect", NETWORK, "client")
         stack.remove(600)
@@ -67,6 +73,7 @@ def _measure(lab: Lab, witness: Path, *, has_ipvs: bool) -> None:
 
     _count("update-network --mtu", lambda: update("--mtu=1400"), stack, targets)
     _count("update-network --subnet", lambda: update("--subnet=10.77.0.0/24"), stack, targets)
+    _count("docker service update --force, 4 times", restart, stack, targets)
     _count("docker stack rm, then deploy", redeploy, stack, targets)
     stack.remove(600)
 
@@ -85,7 +92,9 @@ def _count(title: str, change: Callable[[], None], stack: NetworkStack, targets:
     docker("stop", "-t", "60", "client")
     print(f"{title}, {seconds:.0f} s")
     for target, (sent, failed) in json.loads(docker("logs", "client")).items():
-        print(f"  {target}: {len(failed)} of {sent} failed", *failed[:1], *failed[1:][-1:], flush=True)
+        print(f"  {target}: {len(failed)} of {sent} failed", flush=True)
+        for failure, count in Counter(failed).items():
+            print(f"    {count} at {failure}", flush=True)
     docker("rm", "client")
 
 
