@@ -96,7 +96,7 @@ class ServiceChange:
 
 @dataclass(frozen=True, slots=True)
 class ServiceRow:
-    """How a drain, maintenance or rebalancing treats one service."""
+    """How a procedure, such as a drain, treats one service or standalone container."""
 
     name: str
     now: str
@@ -107,6 +107,7 @@ class ServiceRow:
     """The values that ``--service NAME=…`` accepts, the current one first."""
     needs_decision: bool = False
     """True if the service has local data, and the command does not say what happens to it."""
+    kind: str = "service"
 
 
 @dataclass(frozen=True, slots=True)

@@ -397,10 +397,7 @@ async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspec
     services = relations(snapshot).users(Key(Kind(effect.kind), effect.id)).services
     users = [f"service {service.name}" for service in services if service.stack not in stacks]
     if effect.kind == Kind.NETWORK:
-        # The swarm keeps a task for each container on an attachable network, so no other node has to be queried.
-        for task in await inspector.objects(f"/tasks{query(filters=filters(runtime=['attachment']))}"):
-            if any(nested(each, "Network", "ID") == effect.id for each in task.get("NetworksAttachments") or ()):
-                id = str(nested(task, "Spec", "NetworkAttachmentSpec", "ContainerID") or "")
-                name = snapshot.containers[id].name if id in snapshot.containers else id[:12]
-                users.append(f"container {name} on {snapshot.node_name(str(task.get('NodeID')))}")
+        for id, node_id in (await inspector.attached_containers(effect.id)).items():
+            name = snapshot.containers[id].name if id in snapshot.containers else id[:12]
+            users.append(f"container {name} on {snapshot.node_name(node_id)}")
     return replace(effect, action=Action.KEEP, note=listing(sorted(users), 4)) if users else effect

@@ -112,3 +112,8 @@ class Network(Value, frozen=True, kw_only=True):
     @property
     def subnets(self) -> tuple[str, ...]:
         return tuple(c.subnet for c in self.ipam.configs if c.subnet)
+
+    @property
+    def has_subnet_per_node(self) -> bool:
+        """True if each node's config-only network has the subnet, and no node has reported one."""
+        return self.is_swarm and bool(self.config_from) and not self.subnets

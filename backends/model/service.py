@@ -296,6 +296,16 @@ class Service(Value, frozen=True, kw_only=True):
         return self.update is not None and self.update.state in ("updating", "rollback_started")
 
     @property
+    def has_paused_update(self) -> bool:
+        """True if Swarm has paused an update or a rollback. Any write to the service resumes it."""
+        return self.update is not None and self.update.state.endswith("paused")
+
+    @property
+    def starts_first(self) -> bool:
+        """True if an update starts each new task before it stops the old one."""
+        return self.update_config is not None and self.update_config.order == "start-first"
+
+    @property
     def rollback_may_help(self) -> bool:
         """True if the last update changed the image, so that a rollback might fix a failing service.
 

@@ -52,7 +52,7 @@ def _measure(lab: Lab, witness: Path, *, has_ipvs: bool) -> None:
         "healthcheck": {"test": "test -e /ready", "interval": "5s" if has_ipvs else "1s", "retries": 99},
         "ports": [f"{_PORT}:80"] if has_ipvs else [],
     }
-    stack = NetworkStack(lab, witness, web, "vip" if has_ipvs else "dnsrr")
+    stack = NetworkStack(lab, witness, web, ("web", "db") if has_ipvs else ())
     # In User Mode Linux, PostgreSQL cannot start 20 processes per second.
     targets = ["web:80:new", f"{lab.manager.address}:{_PORT}:new" if has_ipvs else "db:5432:new"]
     stack.deploy()

@@ -30,21 +30,26 @@ class NetworkStack:
     """A folder that all nodes see."""
     web: dict[str, object]
     """Keys of the Compose service."""
-    endpoint_mode: str = "dnsrr"
+    with_virtual_ip: tuple[str, ...] = ()
+    """The other services use ``dnsrr``, since only IPVS makes a virtual IP reachable."""
 
     def deploy(self, **network: object) -> None:
         """Uses the docker CLI."""
-        deploy = {"endpoint_mode": self.endpoint_mode, "update_config": {"monitor": "1s"}}
+
+        def deploy(name: str) -> dict[str, object]:
+            mode = "vip" if name in self.with_virtual_ip else "dnsrr"
+            return {"endpoint_mode": mode, "update_config": {"monitor": "1s"}}
+
         db = {
             "image": database_images.IMAGES["postgres"],
             "networks": {"back": {"aliases": ["database"]}},
             "volumes": ["data:/data", f"{self.witness}:/witness"],
             "environment": {"TASK": "{{.Task.ID}}", "NODE": "{{.Node.Hostname}}", "WITNESS": "/witness"},
-            "deploy": deploy | {"labels": {"dnet-tui.disposable": "/witness"}},
+            "deploy": deploy("db") | {"labels": {"dnet-tui.disposable": "/witness"}},
         }
-        web = {"image": BOX, "networks": {"back": {"aliases": ["www"]}}, "deploy": deploy | {"replicas": 2}} | self.web
+        web = {"image": BOX, "networks": {"back": {"aliases": ["www"]}}, "deploy": deploy("web") | {"replicas": 2}}
         back = {"attachable": True, "labels": {"team": "shop"}, **network}
-        project = {"version": "3.8", "services": {"db": db, "web": web}, "networks": {"back": back}}
+        project = {"version": "3.8", "services": {"db": db, "web": web | self.web}, "networks": {"back": back}}
         path = self.witness / "compose.yaml"
         path.write_text(json.dumps(project | {"volumes": {"data": {}}}))
         self.lab.manager.docker("stack", "deploy", "--resolve-image=never", "-c", str(path), STACK)

@@ -47,7 +47,7 @@ def stack(own_lab: Lab) -> Iterator[NetworkStack]:
     """Also attaches the running container ``tool`` and the stopped container ``spare``, on a worker."""
     worker = own_lab.nodes["worker1"]
     with tempfile.TemporaryDirectory(dir="/dev/shm") as witness:
-        stack = NetworkStack(own_lab, Path(witness), {})
+        stack = NetworkStack(own_lab, Path(witness), {}, with_virtual_ip=("db",))
         stack.deploy()
         stack.wait_until_up()
         for name in ("tool", "spare"):

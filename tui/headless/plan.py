@@ -272,7 +272,7 @@ def plan_rows(plan: Plan) -> list[str]:
     sizes = [max(map(len, column)) for column in zip(*((r.name, r.now, r.after) for r in plan.rows), strict=True)]
     for row in plan.rows:
         cells = (text.ljust(size) for text, size in zip((row.name, row.now, row.after), sizes, strict=True))
-        rows.append(f"  service    {'  '.join((*cells, row.note))}")
+        rows.append(f"  {row.kind:<10} {'  '.join((*cells, row.note))}")
     for moved in plan.drain.moved if plan.drain is not None else ():
         where = ", ".join(moved.destinations) or "no other node"
         to = "stops" if moved.stop_only else f"{where}; downtime: {moved.downtime}"

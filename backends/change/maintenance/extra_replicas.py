@@ -83,8 +83,7 @@ def change_obstacle(service: Service, snapshot: Snapshot) -> Obstacle | None:
 
 def _unfinished_update(service: Service, snapshot: Snapshot) -> Obstacle | None:
     """Any update would resume a paused one."""
-    is_paused = service.update is not None and service.update.state.endswith("paused")
-    if service.is_updating or is_paused:
+    if service.is_updating or service.has_paused_update:
         return Obstacle.UNFINISHED_UPDATE
     return None
 

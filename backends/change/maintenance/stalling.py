@@ -19,8 +19,7 @@ def stalled_replicas(service: Service, tasks: Sequence[Task]) -> int:
     if not active:
         return 0 if has_finished_with(service, tasks) else replicas
     placed_slots = {task.slot for task in active if task.node_id}
-    is_paused = service.update is not None and service.update.state.endswith("paused")
-    if placed_slots and is_paused:
+    if placed_slots and service.has_paused_update:
         return 0  # any write would resume the update
     pending = [task for task in active if task.slot not in placed_slots]
     if not any(_is_older_than_spec(task, service) for task in pending):

@@ -348,7 +348,7 @@ def unlisted_on_worker(name: str, flag: str) -> Diagnostic:
 
 def attachable_advice(network: Network) -> str:
     """Says how to let standalone containers join a swarm network."""
-    if network.ingress or network.driver != "overlay":
+    if network.ingress or not network.is_overlay:
         return "use a network created with --attachable"
     command = command_line("dnet-tui update-network --attachable", network.name)
     return f"to change that, press E on the network, or run {command}"

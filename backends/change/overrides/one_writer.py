@@ -44,7 +44,7 @@ def _has_data_per_task(service: Service, snapshot: Snapshot) -> SingleWriter | N
 
 def _writes_shared_data_alone(service: Service, snapshot: Snapshot) -> SingleWriter | None:
     """A second task may write to storage only if the service's own spec already runs two there."""
-    if has_several_replicas(service) or _starts_first(service):
+    if has_several_replicas(service) or service.starts_first:
         return None
     return shared_data(service, snapshot)
 
@@ -83,7 +83,3 @@ def is_singleton(service: Service) -> bool | None:
 
 def has_several_replicas(service: Service) -> bool:
     return (service.replicas or 0) > 1
-
-
-def _starts_first(service: Service) -> bool:
-    return service.update_config is not None and service.update_config.order == "start-first"

@@ -88,8 +88,7 @@ async def choose_pins(
             if each.name in left_to_others or _is_kept_on(node, each, compiled, snapshot):
                 continue
             extra_id = "" if each.name in written else each.id
-            is_paused = each.update is not None and each.update.state.endswith("paused")
-            if extra_id and (each.is_job or is_paused or has_finished(each, snapshot)):
+            if extra_id and (each.is_job or each.has_paused_update or has_finished(each, snapshot)):
                 choice.doubts.append(f"{each.name} is not pinned, because any update would start new tasks.")
             else:
                 choice.pins.append(

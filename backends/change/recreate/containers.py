@@ -7,10 +7,9 @@ from dataclasses import replace
 
 from backends.change.network import subnets
 from backends.change.network.compile import new_endpoint
-from backends.change.predict.inspector import Inspector
 from backends.change.recreate.state import MemberContainer, RecreateRun
 from backends.change.run.reaching import reach
-from backends.change.steps import ApiCall, filters, inspect, query, segment
+from backends.change.steps import ApiCall, inspect, segment
 from backends.model import Container, Kind, LinkState, Network, Node
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
@@ -19,16 +18,6 @@ from backends.util.errors import BackendError
 
 #: Seconds for a connect, during which the node asks the managers for an address.
 _CONNECT_TIMEOUT = 60.0
-
-
-async def running_on(network: Network, inspector: Inspector) -> dict[str, str]:
-    """Returns the node's ID by the ID of each running container. Swarm keeps a task for each, so no node is asked."""
-    nodes = {}
-    for task in await inspector.objects(f"/tasks{query(filters=filters(runtime=['attachment']))}"):
-        networks = [nested(attachment, "Network", "ID") for attachment in task.get("NetworksAttachments") or ()]
-        if network.id in networks:
-            nodes[str(nested(task, "Spec", "NetworkAttachmentSpec", "ContainerID"))] = str(task["NodeID"])
-    return nodes
 
 
 def connected_nodes(cluster: Cluster) -> set[str]:

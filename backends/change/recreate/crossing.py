@@ -148,11 +148,18 @@ class Crossing:
         users = [self._with_present_count(user, specs[user.id]) for user in users]
         self._note_written(specs)
         not_held = [replace(user, digest=digest(specs[user.id])) for user in users if not holder(specs[user.id])]
+        writers = [(user, task) for user in users if user.homes for task in await run.tasks(user.id) if task.is_up]
         await downtime.stop(run, DataUsers(tuple(not_held)))
         if not not_held:
             run.progress(f"stopping {listing([user.name for user in users])}")
         for user in users:
+            if holder(specs[user.id]):  # all stop at once, since the change below waits for each
+                await downtime.hold(run, user)
+        for user in users:
             await downtime.hold(run, user, partial(moved, source=self.source, target=self.target))
+        for user, task in writers:
+            if task.node_id in containers.connected_nodes(run.cluster):
+                await downtime.confirm_exit(run, user, task)
         await self._start(users)
         await self._await_tasks(specs)
 
@@ -219,12 +226,8 @@ def _failed_updates(services: Iterable[Service], behind: Mapping[str, int]) -> I
     for service in services:
         if service.update is not None and service.update.state.startswith("rollback"):
             yield service.id, f"Swarm has rolled back the update of {service.name}, because a new task failed"
-        elif behind[service.id] and is_paused(service):
+        elif behind[service.id] and service.has_paused_update:
             yield service.id, f"Swarm has paused the update of {service.name}, because a new task failed"
-
-
-def is_paused(service: Service) -> bool:
-    return service.update is not None and service.update.state.endswith("paused")
 
 
 def is_paused_by_others(inspected: Spec) -> bool:

@@ -25,7 +25,6 @@ from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.recreate import containers, settings, wording
-from backends.change.recreate.crossing import is_paused
 from backends.change.recreate.requests import NetworkUpdate
 from backends.change.recreate.settings import NetworkSettings
 from backends.change.recreate.state import MemberContainer, RecreateState
@@ -161,7 +160,7 @@ def _check_service(service: Service, snapshot: Snapshot) -> None:
     if service.mode.is_global and would_overlap(service, snapshot):
         hint = f"first run {command_line('docker service update --update-order stop-first', service.name)}"
         raise refuse(f"An update would start a second task of {service.name} on its data", "NETWORK", hint)
-    if is_paused(service):
+    if service.has_paused_update:
         hint = f"finish it, or run {command_line('docker service rollback', service.name)}"
         raise refuse(f"The update of {service.name} is paused, and this would resume it", "NETWORK", hint)
 
@@ -171,7 +170,7 @@ async def _containers(
 ) -> tuple[MemberContainer, ...]:
     if not network.attachable:
         return ()
-    running = await containers.running_on(network, inspector)
+    running = await inspector.attached_containers(network.id)
     attached = await containers.find(network, {*running.values(), *containers.connected_nodes(cluster)}, cluster)
     if attached and "attachable" not in new.switches:
         names = listing([container.name for container in attached])
@@ -185,13 +184,9 @@ def _must_stop(service: Service, snapshot: Snapshot) -> bool:
         return False
     if can_leave_data(service, snapshot) or would_overlap(service, snapshot):
         return True
-    if _starts_first(service):
+    if service.starts_first:
         return service.replicas == 1 and single_writer(service, snapshot) is not None
     return service.replicas == 1
-
-
-def _starts_first(service: Service) -> bool:
-    return service.update_config is not None and service.update_config.order == "start-first"
 
 
 async def _stopping(services: Sequence[Service], inspector: Inspector, cluster: Cluster) -> DataUsers:
@@ -256,7 +251,7 @@ def _temporary_subnet(
 
 def _stays_up(service: Service) -> int:
     """Returns how many tasks run at all times during a rolling update."""
-    if _starts_first(service):
+    if service.starts_first:
         return service.running
     parallelism = service.update_config.parallelism if service.update_config is not None else 1
     return max(0, service.running - parallelism) if parallelism else 0
@@ -284,11 +279,11 @@ def _rows(state: RecreateState, services: Sequence[Service], snapshot: Snapshot)
         else:
             yield ServiceRow(service.name, now, rolling_updates, "down each time", RiskLevel.STOPS)
     for container in state.containers:
-        now = "container" if container.is_running else "stopped container"
-        note = f"on {snapshot.node_name(container.node)}"
+        now = "running" if container.is_running else "stopped"
+        note = f"standalone, on {snapshot.node_name(container.node)}"
         if container.is_running:
             note += "; open connections break"
-        yield ServiceRow(container.name, now, "reconnected twice", note)
+        yield ServiceRow(container.name, now, "reconnected twice", note, kind="container")
 
 
 def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot: Snapshot) -> Iterator[str]:
@@ -397,8 +392,8 @@ def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | Non
         return PlanSummary(title, (f"{request.name} already has these settings; nothing changes.",), action="Update")
     how = _HOW if state.has_members else "Nothing uses it, so it is removed and created again."
     facts = list(settings.differences(state.old, state.new))
-    if state.new.options.get(MTU) != state.old.options.get(MTU):
-        facts.append(("containers", "get an MTU that is 50 bytes smaller, for VXLAN; less still with encryption"))
+    if state.new.container_mtu != state.old.container_mtu:
+        facts.append(("containers", f"get an MTU of {state.new.container_mtu}; the overlay's headers take the rest"))
     if entry := wording.compose_entry(state):
         facts.append(("Compose", entry))
     if state.has_members:
@@ -414,7 +409,8 @@ def undo(request: NetworkUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo
 
 
 def remaining(state: RecreateState, undo: bool) -> Remaining:
-    effects = tuple(PredictedEffect(Action.RESTART, "service", row.name, certain=False) for row in state.rows)
+    services = [row.name for row in state.rows if row.kind == "service"]
+    effects = tuple(PredictedEffect(Action.RESTART, "service", name, certain=False) for name in services)
     which = "old" if undo else "new"
     lines = [f"Gives {state.name} its {which} settings, unless it has them."]
     if state.has_members:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from backends.change.cli.flags import OptionSet
 from backends.change.network import subnets
-from backends.change.network.driver_options import ENCRYPTED, MTU, VXLAN
+from backends.change.network.driver_options import DEFAULT_MTU, ENCRYPTED, MTU, VXLAN, overlay_mtu
 from backends.change.network.requests import NetworkCreate, recreate_request
 from backends.change.recreate.requests import NetworkUpdate
 from backends.model import Network
@@ -55,6 +55,12 @@ class NetworkSettings:
     @property
     def subnets(self) -> tuple[str, ...]:
         return self.addresses.get("subnet", ())
+
+    @property
+    def container_mtu(self) -> int:
+        text = self.options.get(MTU, "")
+        mtu = int(text) if text.isdecimal() else 0
+        return overlay_mtu(mtu or DEFAULT_MTU, ENCRYPTED in self.options)
 
     @property
     def request(self) -> NetworkCreate:
@@ -138,7 +144,7 @@ def temporary(old: NetworkSettings, new: NetworkSettings, subnet: str) -> Networ
     """It is like the old network, which is known to work, but has the smaller MTU of the two."""
     options = {key: value for key, value in old.options.items() if key != VXLAN}
     mtus = [int(text) for text in (old.options.get(MTU, ""), new.options.get(MTU, "")) if text.isdecimal()]
-    if mtus and (MTU in old.options or min(mtus) < 1500):
+    if mtus and (MTU in old.options or min(mtus) < DEFAULT_MTU):
         options[MTU] = str(min(mtus))
     return NetworkSettings(
         name=temporary_name(old.name),

@@ -11,8 +11,7 @@ from backends.util.wording import listing
 
 
 def takes_new_alias(service: Service) -> bool:
-    starts_first = service.update_config is not None and service.update_config.order == "start-first"
-    return service.endpoint_mode == "dnsrr" or (service.replicas == 1 and not starts_first)
+    return service.endpoint_mode == "dnsrr" or (service.replicas == 1 and not service.starts_first)
 
 
 def unregistered_aliases(before: Spec, after: Spec, snapshot: Snapshot) -> Iterator[str]:

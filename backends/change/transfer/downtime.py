@@ -20,7 +20,7 @@ from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
-from backends.model import STOPPED_LABEL, Container, Kind, Node
+from backends.model import STOPPED_LABEL, Container, Kind, Node, Task
 from backends.model.spec import Spec, forced, nested, replicas
 from backends.state.data.advice import can_leave_data
 from backends.state.exits import lacked_space
@@ -61,15 +61,14 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
     await wait_for_exit(run, users)
     for node_id in {place.node for place in users.places}:
         run.observed[node_id] = await node_time(await run.cluster.engine_at(node_id))
-    await _warn_of_kills(run, running)
+    for node_id, container in running:
+        await _warn_if_killed(run, container.service_name or container.name, node_id, container.id)
 
 
-async def _warn_of_kills(run: ProcedureRun, stopped_containers: Sequence[tuple[str, Container]]) -> None:
-    for node_id, container in stopped_containers:
-        with contextlib.suppress(BackendError):
-            if await _exit_code(run, node_id, container) == _KILLED:
-                name = container.service_name or container.name
-                run.warn(f"{name} did not stop within its grace period and was killed, as in a crash.")
+async def _warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_id: str) -> None:
+    with contextlib.suppress(BackendError):
+        if await _exit_code(run, node_id, container_id) == _KILLED:
+            run.warn(f"{name} did not stop within its grace period and was killed, as in a crash.")
 
 
 async def _guard(run: ProcedureRun, users: DataUsers) -> None:
@@ -83,7 +82,7 @@ async def _guard(run: ProcedureRun, users: DataUsers) -> None:
 
 
 async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
-    """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
+    """Stops a service, confines it to its homes and applies ``change``, in one update unless that is unsafe."""
     title = run.title
     nodes = await _nodes(run)
 
@@ -94,12 +93,38 @@ async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Sp
 
     # Swarm deletes the tasks of a stopped service at any further update, and nothing then shows that one still runs.
     current = await run.spec(user.id)
+    if current and not is_stopped(current) and _endpoint_settings(holding(current)) != _endpoint_settings(current):
+        await hold(run, user)
+        current = await run.spec(user.id)
     if current and is_stopped(current) and holding(current) != current:
         try:
             await _wait_for_old_tasks(run, user)
         except BackendError as error:
             raise BackendError(f"{user.name} was not changed: {error}") from None
     await run.update_service(user.id, holding)
+
+
+def _endpoint_settings(spec: Spec) -> tuple[object, ...]:
+    """If these change, Swarm updates the service once more by itself, to allocate its virtual IPs and ports."""
+    return nested(spec, "TaskTemplate", "Networks"), spec.get("Networks"), spec.get("EndpointSpec")
+
+
+async def confirm_exit(run: ProcedureRun, user: ServiceUser, task: Task) -> None:
+    """Asks the node, since Swarm may have deleted the task while it stopped. One that does not answer is skipped."""
+    limit = user.grace + _STOP_MARGIN
+    deadline = run.clock.monotonic() + limit
+    while await _still_runs(run, task):
+        if run.clock.monotonic() > deadline:
+            raise BackendError(f"{user.name} did not stop within {duration(limit)}.")
+        await run.clock.sleep(_POLL)
+    await _warn_if_killed(run, user.name, task.node_id, task.container_id)
+
+
+async def _still_runs(run: ProcedureRun, task: Task) -> bool:
+    with contextlib.suppress(BackendError):
+        details = await inspect(await run.cluster.engine_at(task.node_id), "containers", task.container_id)
+        return bool(nested(details, "State", "Running"))
+    return False
 
 
 async def wait_for_exit(run: ProcedureRun, users: DataUsers) -> None:
@@ -343,10 +368,10 @@ async def _digests(run: ProcedureRun, users: DataUsers) -> dict[str, str]:
     return digests
 
 
-async def _exit_code(run: ProcedureRun, node_id: str, container: Container) -> str:
+async def _exit_code(run: ProcedureRun, node_id: str, container_id: str) -> str:
     engine = await run.cluster.engine_at(node_id)
-    if details := await inspect(engine, "containers", container.id):
+    if details := await inspect(engine, "containers", container_id):
         return str(nested(details, "State", "ExitCode"))
     # Swarm removes the containers of a service that is scaled down.
-    wanted = query(since="1", until=await node_time(engine), filters=filters(container=[container.id], event=["die"]))
+    wanted = query(since="1", until=await node_time(engine), filters=filters(container=[container_id], event=["die"]))
     return str(nested(await engine.call("GET", f"/events{wanted}"), "Actor", "Attributes", "exitCode"))

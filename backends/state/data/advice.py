@@ -38,8 +38,7 @@ def can_leave_data(service: Service, snapshot: Snapshot) -> bool:
 
 def would_overlap(service: Service, snapshot: Snapshot) -> bool:
     """Returns whether an update starts a second writer before it stops the first."""
-    is_start_first = service.update_config is not None and service.update_config.order == "start-first"
-    if not is_start_first or service.running == 0:
+    if not service.starts_first or service.running == 0:
         return False
     is_sole_writer = service.replicas == 1 and written_sharing(service, snapshot) != "local"
     return is_sole_writer or bool(stores_at_risk(service, snapshot))

@@ -43,7 +43,7 @@ def _accepts_containers(context: ActionContext) -> Applies:
     if network.config_only:
         return f"{network.name} is a config-only network"
     if network.is_swarm and not network.attachable:
-        advice = "; E on the network changes that" if network.driver == "overlay" else ""
+        advice = "; E on the network changes that" if network.is_overlay else ""
         return f"{network.name} is for services only: it is not attachable{advice}"
     if network.name in ("host", "none") and not network.is_swarm:
         return f"{network.name} can only be chosen when a container is created"

@@ -265,7 +265,7 @@ def _rollout(view: FormView, diffs: Sequence[ServiceFieldChange], cells: int) ->
 def _availability_note(after: Service, tasks: int) -> str:
     config = after.update_config
     at_once = (config.parallelism if config is not None else 1) or tasks
-    if config is not None and config.order == "start-first":
+    if after.starts_first:
         writes = any(not mount.read_only for _, mount in named_mounts(after))
         return "start first: two tasks write to its data" if writes else "start first: all tasks keep serving"
     left = max(0, tasks - at_once)

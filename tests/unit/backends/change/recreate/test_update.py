@@ -9,6 +9,7 @@ import pytest
 from backends.change.recreate import crossing
 from backends.model import Service
 from backends.model.reachability import TraceOutcome
+from backends.model.spec import replicas
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, cancel, kill
 
@@ -136,6 +137,40 @@ async def test_a_database_is_not_updated_again_while_its_old_task_is_stopping(sw
     swarm.when("undoing", kill)
     assert await swarm.run(UPDATE) is None
     assert [swarm.world.find("service", "db")["Version"]["Index"]] == versions
+
+
+async def test_the_update_that_stops_a_database_leaves_its_networks(swarm, shop):
+    # Swarm would write the service again, for its virtual IP, and so delete the stopping task.
+    def look():
+        service = swarm.world.find("service", "db")
+        before, after = (service.get(key) or service["Spec"] for key in ("PreviousSpec", "Spec"))
+        if replicas(before) and not replicas(after):
+            stops[service["Version"]["Index"]] = before["TaskTemplate"]["Networks"] == after["TaskTemplate"]["Networks"]
+
+    stops = {}
+    swarm.when(look, None)
+    await swarm.do(UPDATE)
+    assert list(stops.values()) == [True, True]
+
+
+async def test_a_database_is_not_started_beside_the_container_of_a_deleted_task(swarm, shop):
+    def delete_task():
+        for task in swarm.tasks():
+            del swarm.world.tasks[task["ID"]]
+            swarm.world.touch("task", task["ID"])
+        swarm.expire_waits()
+
+    swarm.keep_running()
+    swarm.when(lambda: swarm.replicas() == 0, delete_task)
+    swarm.when("undoing", kill)
+    assert await swarm.run(UPDATE) is None
+    assert "starting db" not in swarm.steps
+
+
+async def test_a_database_that_had_to_be_killed_is_reported(swarm, shop, monkeypatch):
+    monkeypatch.setattr("backends.change.transfer.downtime._exit_code", AsyncMock(return_value="137"))
+    killed = [text for text in (await swarm.do(UPDATE)).outcome.warnings if "killed" in text]
+    assert killed == ["db did not stop within its grace period and was killed, as in a crash."]
 
 
 async def test_each_node_is_traced_and_a_small_mtu_is_not_tried_again(swarm, shop, trace, monkeypatch):

@@ -10,6 +10,7 @@ import pytest
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.backup import saving
 from backends.demo.swarm.orchestrator import Orchestrator
+from backends.model.spec import replicas
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import run
@@ -200,15 +201,24 @@ async def test_a_failing_deploy_is_rolled_back_as_swarm_would_have(swarm, tmp_pa
         else:
             run(self, task, container)
 
+    def store_spec(self, service, spec, store=Orchestrator.store_spec):
+        if replicas(service["Spec"]) and not replicas(spec):
+            stops_keep_ports.append(service["Spec"].get("EndpointSpec") == spec.get("EndpointSpec"))
+        return store(self, service, spec)
+
+    stops_keep_ports = []
     monkeypatch.setattr(Orchestrator, "_run", start)
+    monkeypatch.setattr(Orchestrator, "store_spec", store_spec)
     before, file = spec_of(swarm), spec_of(swarm)
     file["TaskTemplate"]["ContainerSpec"]["Env"] = ["RELEASE=2"]
+    file["EndpointSpec"] = {"Mode": "vip", "Ports": [{"TargetPort": 5432, "PublishedPort": 15432}]}
     file["UpdateConfig"]["FailureAction"] = "rollback"
 
     with after(once(lambda: deploy(swarm, file)), (ProcedureRun, "_send")):
         result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
 
     assert "was rolled back" in result.message
+    assert set(stops_keep_ports) == {True}  # otherwise Swarm would delete the stopping task
     assert spec_of(swarm)["TaskTemplate"] == before["TaskTemplate"]
     await swarm.assert_on(SOURCE)
 
