@@ -104,6 +104,17 @@ async def test_service_is_created_with_few_keys(size: tuple[int, int]) -> None:
         await until(pilot, lambda: app.workspace.location.cursor == Key(Kind.SERVICE, "s-db"))
 
 
+async def test_the_progress_of_another_change_does_not_cover_the_form() -> None:
+    app, _ = staged()
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, " web "))
+        await pilot.press("n")
+        await until(pilot, shows(app, "Replicas"))
+        app.workspace.hint("Drain w1: moving web")
+        await until(pilot, shows(app, "moving web"))
+        assert "moving web" in screen_text(app).splitlines()[1]
+
+
 async def test_escape_goes_from_the_checks_to_the_fields() -> None:
     # GIVEN a form on a narrow screen, with its checks in place of the fields
     app, _ = staged()

@@ -237,6 +237,14 @@ def test_a_listing_keeps_the_inspected_subnet_of_a_macvlan() -> None:
     assert fold(snapshot_of(listed, kind=Kind.NETWORK), inputs).snapshot.networks["n1"].subnets == ("10.9.0.0/24",)
 
 
+async def test_a_macvlan_whose_nodes_have_the_subnet_is_not_said_to_have_none() -> None:
+    lan = Network(id="n1", name="lan", driver="macvlan", scope="swarm", config_from="lan-config")
+    app = make_app(replace(live(), networks=by_id(lan)), view="networks")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "set per node, in lan-config"))
+        assert screen_text(app).count("per node") == 2
+
+
 @pytest.mark.parametrize("hostname", ["m1", "swarm-manager-01", "ip-172-31-20-101.eu-central-1.compute.internal"])
 def test_the_quorum_row_of_one_manager_is_not_cut(hostname) -> None:
     # GIVEN a swarm with one manager WHEN it is summarized at 80 columns THEN the row is whole

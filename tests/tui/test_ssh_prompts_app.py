@@ -277,7 +277,7 @@ async def test_keys_typed_for_a_shell_select_no_replica(monkeypatch: pytest.Monk
         # GIVEN a user who expects a shell but gets the replica picker
         await pilot.press("x", *"redis-cli", "enter")
         # THEN all that is typed is dropped, and that is reported
-        await until(pilot, app, "Shell into web", "too soon")
+        await until(pilot, app, "Shell into web", "key ignored")
         assert not app.workspace.shells.is_busy
         # WHEN keys come that are meant for it THEN it is opened
         clock.advance(1)

@@ -188,10 +188,7 @@ class MainScreen(SteadyScreen):
             if key not in ("escape", "ctrl+c") or not workspace.shells.cancel():
                 workspace.typed_ahead.key(event)
         elif not accepted and key not in ("escape", "ctrl+c"):
-            if workspace.in_dock_menu:
-                workspace.hint("key ignored in case it was accidental: wait a moment, then press it again")
-            else:
-                workspace.hint("key ignored: typed too soon after this prompt opened")
+            workspace.hint("key ignored in case it was accidental: wait a moment, then press it again")
         elif keymap.is_bound_to(key, "suspend") and not is_typed(key) and not workspace.page.modes:
             workspace.call("suspend")  # also from a dialog, an input or the dock's menu
         elif workspace.in_dock_menu:
@@ -248,7 +245,7 @@ class MainScreen(SteadyScreen):
         if workspace.typed_ahead.active and not (accepted and workspace.input_has_focus):
             workspace.typed_ahead.paste(event.text)
         elif not accepted:
-            workspace.hint("paste ignored: too soon after this prompt opened")
+            workspace.hint("paste ignored in case it was accidental: wait a moment, then paste again")
         elif workspace.in_dock_menu:
             workspace.hint("paste ignored: press enter to focus the pane first")
         elif not (any(target.paste(event.text) for target in workspace.inputs) or workspace.page.paste(event.text)):

@@ -98,7 +98,7 @@ class StatusMessage(_Popup):
     def fit(self) -> None:
         """Lays out the message above the toast, and above the dock, whose last row may be a shell's prompt.
 
-        If it would hide a list's rows there, it covers the tab bar instead, since keys still act on those rows.
+        If it would hide a list's rows or part of a form, it covers the tab bar instead, since keys still act on those.
         """
         if self.line and self.is_attached:
             workspace, toast = self._main.workspace, self._main.toast
@@ -108,9 +108,8 @@ class StatusMessage(_Popup):
                 bottom = min(bottom, page.bottom if page.width == workspace.size.width else 0)
             rows = wrap_line(self.line, max(8, workspace.size.width - 3))
             area = self._area(rows, bottom)
-            hides_rows = any(
-                area.overlaps(table.names_region) for table in workspace.page.query_children(ResourceTable)
-            )
+            tables = workspace.page.query_children(ResourceTable)
+            hides_rows = workspace.page.typing or any(area.overlaps(table.names_region) for table in tables)
             self._place(rows, _TOP if hides_rows and workspace.dialog.content is None else bottom)
 
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from types import MappingProxyType
 
+from msgspec import structs
 from msgspec.structs import replace as changed
 
 from backends.change.cli.environment import CommandEnvironment
@@ -49,9 +50,8 @@ def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None
         return PlanSummary(title, (), action="Create")
     build.task["Networks"] = build.networks
     service = checked_service(build.spec).service
-    return PlanSummary(
-        title, tuple(_describe_start(service, snapshot)), facts=_eligible_nodes(service, snapshot), action="Create"
-    )
+    facts = _eligible_nodes(service, snapshot, compiled)
+    return PlanSummary(title, tuple(_describe_start(service, snapshot)), facts=facts, action="Create")
 
 
 def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
@@ -80,10 +80,12 @@ def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
         yield f"Publishes {number}/{port.protocol} {scope}."
 
 
-def _eligible_nodes(service: Service, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
+def _eligible_nodes(service: Service, snapshot: Snapshot, compiled: Compiled | None) -> tuple[tuple[str, str], ...]:
     if not snapshot.nodes:
         return ()
-    names = [node.name for node in placement(service, snapshot).fitting]
+    pins = [pin.constraint for pin in compiled.pins if pin.service == service.name] if compiled is not None else []
+    pinned = structs.replace(service, constraints=(*service.constraints, *pins))
+    names = [node.name for node in placement(pinned, snapshot).fitting]
     return (("nodes", f"{len(names)} of {len(snapshot.nodes)} eligible: {listing(names, 6)}"),) if names else ()
 
 
@@ -259,7 +261,7 @@ def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None =
         others = _task_lines(service, name, compiled, snapshot) if compiled is not None else []
         lines += [_scaled(name, previous, count, bool(others)), *others]
         if service is not None and previous is not None and count > previous:
-            facts += _eligible_nodes(service, snapshot)
+            facts += _eligible_nodes(service, snapshot, compiled)
     names = listing([name for name, _ in request.replicas])
     return PlanSummary(f"Scale {names}", tuple(lines), facts=tuple(facts), action="Scale")
 

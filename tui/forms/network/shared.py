@@ -124,13 +124,12 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
     interfaces = [word for word in words if "/" not in word]
     chosen = next((word for word in words if "/" in word), "")
     ip_range = subnets.read(chosen) if chosen else part
-    interface = view.text(PARENT) or (
-        parent_interface(machine, node.address if node is not None else "", subnet) if machine else ""
-    )
     excluded = interfaces == [_EXCLUDE]
-    parent = (
-        interfaces[0] if interfaces and not excluded else f"{interface}.{vlan}" if interface and vlan else interface
-    )
+    parent = interfaces[0] if interfaces and not excluded else view.text(PARENT)
+    if not parent and machine:
+        parent = parent_interface(machine, node.address if node is not None else "", subnet)
+    if parent and vlan and "." not in parent:  # a node may name a VLAN of its own, as in eth0.20
+        parent = f"{parent}.{vlan}"
     share = NodeAllocation(name, parent, ip_range or part, "excluded" if excluded else "" if parent else why)
     if len(interfaces) > 1 or len(words) > len(interfaces) + 1:
         return share, error(

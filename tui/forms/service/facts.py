@@ -168,7 +168,7 @@ def replicas_hint(view: FormView) -> Line | None:
     desired = svc.replicas if svc.replicas is not None else 1
     if svc.max_per_node and desired > fitting * svc.max_per_node:
         return alert(f"at most {fitting * svc.max_per_node} can run")
-    return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{desired} if empty")
+    return quiet(f"on up to {plural(fitting, 'node')}" if view.text("replicas") else f"{desired} if empty; or global")
 
 
 def network_hint(view: FormView) -> Line | None:

@@ -45,7 +45,8 @@ class TransferDialog(Dialog):
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
         else:
-            self._ui.hint(f"see :{self.verb}; {text.figures if isinstance(text, TransferProgress) else text}")
+            step = text.figures if isinstance(text, TransferProgress) else text
+            self._ui.hint(f"{self._title}: {step}; see :{self.verb}")
 
     def show_result(self, result: ChangeResult) -> None:
         if isinstance(self._procedure, DrainState) and result.hint and (key := self._ui.keymap.key("node.part")):

@@ -97,8 +97,7 @@ class Recap(Struct, frozen=True):
         count = f"{part}{plural(total, 'incident')}"
         if sources:
             shortest = f"{part}{total}+"
-            first = f"{sources[0]}…" if len(sources) > 1 else sources[0]
-            texts = [f"{count}; gaps in {listing(sources)}", f"{count}; gaps in {first}", f"{shortest} incidents"]
+            texts = [f"{count}; gaps in {listing(sources)}", f"{count}; gaps in {sources[0]}", f"{shortest} incidents"]
         else:
             shortest, texts = f"{part}{total}", [count]
         text = next((text for text in texts if len(text) + 3 + line_width(hint) <= cells), shortest)

@@ -63,6 +63,11 @@ def test_per_node_values_override_and_a_node_can_be_excluded() -> None:
     assert "--driver ipvlan" in lines[1]
 
 
+def test_the_vlan_applies_to_an_interface_that_names_none() -> None:
+    lines = _lines(_shared(vlan="130", subnet="10.30.0.0/24", on_mgr="eth0.20", on_w1="ens5"))
+    assert [line.split()[-2] for line in lines[:2]] == ["parent=eth0.20", "parent=ens5.130"]
+
+
 def test_a_current_manager_that_is_left_out_gets_a_placeholder() -> None:
     placeholder = "docker network create --config-only --opt parent=left-out lan-conf"
     assert _lines(_shared("1.49", on_mgr="none"))[1] == placeholder

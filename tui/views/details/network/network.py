@@ -153,6 +153,10 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         sheet.fact("IPAM", network.ipam.driver)
 
 
+def _subnets(network: Network) -> str:
+    return f"set per node, in {network.config_from}" if network.has_subnet_per_node else ", ".join(network.subnets)
+
+
 def _tree(sheet: Sheet, network: Network) -> None:
     ctx = sheet.ctx
     groups = _groups(network, ctx.snapshot)
@@ -160,7 +164,7 @@ def _tree(sheet: Sheet, network: Network) -> None:
         return
     partial = relations(ctx.snapshot).is_partly_known(network)
     sheet.head("Endpoints", "on this node only" if partial else f"network {sym('to')} endpoint {sym('to')} container")
-    sheet.text((network.name, "bold"), (f" {network.driver}, {', '.join(network.subnets) or 'no subnet'}", "muted"))
+    sheet.text((network.name, "bold"), (f" {network.driver}, {_subnets(network) or 'no subnet'}", "muted"))
     left = 10_000 if sheet.full else _TREE
     cut = 0
     for index, (title, members) in enumerate(groups):
@@ -263,7 +267,7 @@ def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ..
     return (
         one_row("state", network_state_line(network, ctx)),
         one_row("scope", _scope(network, ctx.snapshot)),
-        one_row("addresses", ", ".join(network.subnets) or NONE, bar),
+        one_row("addresses", _subnets(network) or NONE, bar),
         one_row("services", services or NONE, cells=cells),
         one_row("endpoints", listing(ends, max_items=6) or (muted("none on this node") if use.partial else NONE)),
         one_row("driver", spaced(network.driver, (flags(network), "muted"))),

@@ -139,7 +139,7 @@ def _flags(network: Network, ctx: RenderContext) -> Line:
 
 
 def _subnet(network: Network, ctx: RenderContext) -> str:
-    return ", ".join(network.subnets)
+    return "per node" if network.has_subnet_per_node else ", ".join(network.subnets)
 
 
 def _group(network: Network, ctx: RenderContext) -> str:

@@ -60,6 +60,12 @@ async def test_services_that_share_volumes_are_pinned_together(shop):
     assert not (await shop.plan("docker service update --pin-data c")).changes
 
 
+async def test_a_new_service_that_is_pinned_has_one_eligible_node(shop):
+    prepared = await shop.plan("docker service create --name db --mount src=tables,dst=/data nginx")
+    assert not dict(prepared.plan.facts)["nodes"].startswith("1 of")
+    assert dict(prepared.pinned.plan.facts)["nodes"].startswith("1 of")
+
+
 async def test_the_parts_of_a_batch_do_not_write_each_others_services(shop):
     for name in "abc":
         await running(shop, name, "x")

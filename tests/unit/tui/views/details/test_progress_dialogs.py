@@ -36,6 +36,13 @@ def test_a_drain_names_the_key_that_returns_the_node() -> None:
     assert text_of(dialog).endswith("w1 is drained. To return the node, press a on it in Nodes.")
 
 
+def test_a_step_in_the_background_names_its_change() -> None:
+    ui, drain = Mock(), prepared(DrainState(node="w1", name="w1", availability="active"))
+    drain.plan.title = "Drain w1"
+    TransferDialog(ui, drain).show_step("moving web")
+    ui.hint.assert_called_once_with("Drain w1: moving web; see :maintenance")
+
+
 def test_a_long_result_of_a_node_is_wrapped() -> None:
     # GIVEN a finished node and a current one, with long names
     result = "command ran, no reboot required, traffic passes on ingress, shop_back and shop_front"

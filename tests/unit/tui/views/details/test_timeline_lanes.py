@@ -236,8 +236,8 @@ def test_a_newer_version_and_an_unwritable_folder_are_left_alone(tmp_path: Path)
 @pytest.mark.parametrize(
     ("cells", "text"),
     [
-        (49, "3 of 10 incidents; gaps in events…"),  # the room at 80 columns
-        (46, "3 of 10+ incidents"),
+        (49, "3 of 10 incidents; gaps in events"),  # the room at 80 columns
+        (45, "3 of 10+ incidents"),
         (31, "3 of 10+ incidents"),
         (30, "3 of 10+"),
     ],
