@@ -61,8 +61,8 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
     await wait_for_exit(run, users)
     for node_id in {place.node for place in users.places}:
         run.observed[node_id] = await node_time(await run.cluster.engine_at(node_id))
-    for node_id, container in running:
-        await _warn_if_killed(run, container.service_name or container.name, node_id, container.id)
+    for node_id, exited in running:
+        await _warn_if_killed(run, exited.service_name or exited.name, node_id, exited.id)
 
 
 async def _warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_id: str) -> None:
