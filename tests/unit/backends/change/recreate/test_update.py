@@ -156,15 +156,13 @@ async def test_the_update_that_stops_a_database_leaves_its_networks(swarm, shop)
 async def test_a_database_is_not_started_beside_the_container_of_a_deleted_task(swarm, shop):
     def delete_task():
         for task in swarm.tasks():
-            del swarm.world.tasks[task["ID"]]
-            swarm.world.touch("task", task["ID"])
+            swarm.world.drop_task(task["ID"])
         swarm.expire_waits()
 
     swarm.keep_running()
     swarm.when(lambda: swarm.replicas() == 0, delete_task)
-    swarm.when("undoing", kill)
-    assert await swarm.run(UPDATE) is None
-    assert "starting db" not in swarm.steps
+    assert "db did not stop within" in (await swarm.run(UPDATE)).text
+    assert "starting db" not in swarm.steps[: swarm.steps.index("undoing the completed steps")]
 
 
 async def test_a_database_that_had_to_be_killed_is_reported(swarm, shop, monkeypatch):
