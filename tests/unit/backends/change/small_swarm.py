@@ -151,7 +151,8 @@ class SmallSwarm:
         return abandoned(folder_of(self.changer.journal))[0]
 
     async def until_tasks_are_seen(self):
-        shown = (t for t in self.world.tasks.values() if HELPER not in t["Spec"]["ContainerSpec"].get("Labels", ()))
+        of_services = (task for task in self.world.tasks.values() if task.get("ServiceID"))
+        shown = (task for task in of_services if HELPER not in task["Spec"]["ContainerSpec"].get("Labels", ()))
         for id, version in [(task["ID"], task["Version"]["Index"]) for task in shown]:
             while id in self.world.tasks and getattr(self.cluster.snapshot.tasks.get(id), "version", 0) < version:
                 await asyncio.sleep(0.005)

@@ -7,11 +7,15 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from backends.change.recreate import crossing
+from backends.change.recreate import run as procedure
+from backends.demo import container_ops
+from backends.demo.make.container import add_container
 from backends.model import Service
 from backends.model.reachability import TraceOutcome
 from backends.model.spec import replicas
+from backends.util.errors import BackendError
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, cancel, kill
+from tests.unit.backends.change.small_swarm import HOME, MANAGER, OLD, OTHER, cancel, kill
 
 swarm = small_swarm.swarm
 MTU = "com.docker.network.driver.mtu"
@@ -57,9 +61,8 @@ def specs(swarm, key="Spec"):
 
 
 def networks_of_running_tasks(swarm):
-    running = [
-        task for task in swarm.world.tasks.values() if task["Status"]["State"] == task["DesiredState"] == "running"
-    ]
+    tasks = [task for task in swarm.world.tasks.values() if task.get("ServiceID")]
+    running = [task for task in tasks if task["Status"]["State"] == task["DesiredState"] == "running"]
     return [{each["Network"]["ID"] for each in task.get("NetworksAttachments", ())} for task in running]
 
 
@@ -71,6 +74,21 @@ def assert_settled(swarm, shop, mtu):
     assert networks_of_running_tasks(swarm) == [{back["Id"]}] * 3
     assert (swarm.nodes(), swarm.data(), swarm.data(OTHER)) == ([HOME], OLD, None)
     assert (network(swarm, TEMPORARY), swarm.records(), swarm.locks()) == (None, [], set())
+
+
+def attach(swarm, name):
+    """Starts a standalone container on the network."""
+    host = swarm.world.hosts[MANAGER]
+    container_ops.connect(swarm.world, host, network(swarm), add_container(swarm.world, host, name, "nginx"), {})
+
+
+def crash_without_successor(swarm):
+    """The next tasks of ``db`` get no node, as on a full network."""
+    swarm.finish("db", 1)
+    for task in swarm.tasks():
+        if task["DesiredState"] != "shutdown":
+            task.update(NodeID="")
+            swarm.world.changed("task", task)
 
 
 def set_network(swarm, name, target):
@@ -216,7 +234,9 @@ async def test_a_container_leaves_before_the_services_that_it_may_call(swarm, sh
 
 async def test_an_unused_network_is_only_recreated(swarm, trace):
     await docker(swarm, "network create -d overlay back")
-    result = await swarm.do("update-network --attachable back")
+    prepared = await swarm.plan("update-network --attachable back")
+    assert [call.method for call in prepared.compiled.writes] == ["DELETE", "POST"]
+    result = await swarm.do(prepared)
     assert network(swarm)["Attachable"]
     assert "Whether it carries traffic is unknown" in result.text
     assert f"creating {TEMPORARY}" not in swarm.steps
@@ -233,6 +253,18 @@ async def test_an_overlay_that_got_no_subnet_can_be_given_one(swarm, trace):
 
 async def test_the_same_settings_change_nothing(swarm, shop):
     assert (await swarm.plan("update-network --attachable --subnet 10.9.0.0/24 back")).compiled.writes == ()
+
+
+async def test_an_overlap_that_was_there_before_does_not_prevent_another_change(swarm, shop):
+    await docker(swarm, "network create -d overlay front")
+    network(swarm, "front")["IPAM"]["Config"] = [{"Subnet": "10.9.0.0/16"}]
+    swarm.world.touch("network", network(swarm, "front")["Id"])
+    assert (await swarm.plan(UPDATE)).compiled.writes
+
+
+async def test_it_is_refused_without_a_free_subnet_for_the_temporary_network(swarm, shop, monkeypatch):
+    monkeypatch.setattr("backends.change.network.subnets.free_subnets", lambda *_: [])
+    assert "no free subnet for the temporary network" in await swarm.refusal(UPDATE)
 
 
 async def test_what_cannot_work_is_refused(swarm, shop):
@@ -324,6 +356,47 @@ async def test_a_prune_of_the_vacated_network_does_no_harm(swarm, shop):
     assert_settled(swarm, shop, "1400")
 
 
+async def test_a_prune_of_the_new_temporary_network_is_named(swarm, shop):
+    swarm.when(lambda: network(swarm, TEMPORARY), lambda: swarm.world.networks.pop(network(swarm, TEMPORARY)["Id"]))
+    assert f"Someone has removed the network {TEMPORARY}" in (await swarm.run(UPDATE)).text
+    assert_settled(swarm, shop, None)
+
+
+async def test_nothing_moves_to_a_network_that_got_no_subnet(swarm, shop, monkeypatch):
+    monkeypatch.setattr("backends.change.recreate.run._TIMEOUT", 0.0)
+    swarm.when(lambda: network(swarm, TEMPORARY), lambda: network(swarm, TEMPORARY)["IPAM"].update(Config=[]))
+    assert f"Swarm gave {TEMPORARY} no subnet" in (await swarm.run(UPDATE)).text
+    assert_settled(swarm, shop, None)
+
+
+async def test_the_engines_refusal_of_the_new_network_is_reported(swarm, shop, monkeypatch):
+    async def refusing(run, settings, create=procedure._create):
+        if settings == run.state.new:
+            raise BackendError("The driver refuses that.")
+        return await create(run, settings)
+
+    monkeypatch.setattr(procedure, "_create", refusing)
+    assert "The driver refuses that." in (await swarm.run(UPDATE)).text
+    assert_settled(swarm, shop, None)
+
+
+async def test_a_container_that_was_attached_since_the_plan_keeps_the_old_network(swarm, shop, monkeypatch):
+    monkeypatch.setattr("backends.change.recreate.run._TIMEOUT", 0.0)
+    prepared = await swarm.plan(UPDATE)
+    attach(swarm, "late")
+    assert "has active endpoints" in (await swarm.run(prepared)).text
+    assert_settled(swarm, shop, None)
+
+
+async def test_a_temporary_network_that_someone_has_come_to_use_stays(swarm, shop):
+    await swarm.create("late")
+    swarm.when(
+        lambda: swarm.steps[-1:] == [f"removing {TEMPORARY}"],
+        lambda: set_network(swarm, "late", network(swarm, TEMPORARY)),
+    )
+    assert f"{TEMPORARY} was not removed, because a service uses it" in (await swarm.run(UPDATE)).text
+
+
 async def test_a_network_that_was_recreated_since_the_plan_is_left_alone(swarm, trace):
     await docker(swarm, "network create -d overlay back")
     prepared = await swarm.plan(UPDATE)
@@ -357,6 +430,7 @@ async def test_a_full_network_is_left_without_a_task_on_both(swarm, trace):
     assert "too few free addresses" in " ".join(prepared.plan.all_warnings)
     await swarm.do(prepared)
     assert f"adding {TEMPORARY} to web" not in swarm.steps
+    assert not [step for step in swarm.steps if " of 4" in step]
     assert len(swarm.nodes("web")) == 2
 
 
@@ -402,11 +476,7 @@ async def test_a_database_that_is_scaled_to_zero_meanwhile_stays_stopped(swarm, 
 async def test_a_database_without_a_task_returns_to_its_data(swarm, trace):
     await docker(swarm, "network create -d overlay back")
     await swarm.create_db("--network back --restart-delay 1h")
-    swarm.finish("db", 1)
-    for task in swarm.tasks():
-        if task["DesiredState"] != "shutdown":
-            task.update(NodeID="")
-            swarm.world.changed("task", task)
+    crash_without_successor(swarm)
     state = (await swarm.plan(UPDATE)).compiled.procedure
     home = swarm.world.hosts[HOME].node_id
     assert (state.stopping.services[0].homes, state.volumes) == ((home,), {home: ("tables",)})
