@@ -111,3 +111,18 @@ async def test_docker_fix_that_loses_something_needs_the_name_in_production() ->
         await offer(s.app, Fix.of(FixEffect.SWARM, "docker service rm webapp1"))
         await s.see(" esc cancel  ")
         assert "Type webapp1" in screen_text(s.app)
+
+
+async def test_the_diagnosis_is_repeated_after_a_procedure() -> None:
+    async with stage("networks") as s:
+        await s.line("docker network create -d overlay spare")
+        await s.see(" spare ")
+        fix = Fix.of(FixEffect.RECREATE_NETWORK, "dnet-tui update-network --mtu 1400 spare")
+        fault = NetworkFault(FaultCause.MTU, "Packets are lost.", fix=fix)
+        on_changed = Mock()
+        await FixOffer(s.app.workspace, fault, time.time(), lambda: True, on_changed).run()
+        await s.see(" esc cancel  ")
+        await s.pilot.pause(0.6)  # a confirmation ignores keys at first
+        await s.pilot.press("y")
+        await s.see("spare was recreated")
+        await until(s.pilot, lambda: on_changed.called)

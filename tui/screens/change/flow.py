@@ -89,7 +89,7 @@ class FlowUi(WaitingUi, TerminalUi, Protocol):
 class ChangeCallbacks:
     """Callbacks that notify a form or dialog of what happened to the docker command that it submitted.
 
-    Besides ``asking``, at most one is called per attempt, but ``ended`` can follow ``done``. A retry after an error in
+    Besides ``asking``, at most one is called per attempt, but ``ended`` can follow. A retry after an error in
     a file uses the same callbacks.
     """
 
@@ -117,7 +117,7 @@ class ChangeCallbacks:
     cancelled: Callable[[], None] | None = None
     """Called if the user cancels instead of confirming the docker command."""
     ended: Callable[[], None] | None = None
-    """Called after ``done``, once the change has completed successfully."""
+    """Called after ``done`` or ``started``, once the change has completed successfully."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -519,7 +519,10 @@ class ChangeFlow:
                 if batch.can_cancel:
                     waiting.cancel()
                     change.on.started()
-                    if (await self._transfer(batch, sent, on_followed)).ok and change.then:
+                    end = await self._transfer(batch, sent, on_followed)
+                    if end.ok and change.on.ended is not None:
+                        change.on.ended()
+                    if end.ok and change.then:
                         ui.change(change.then, targets=(), typed=change.then)
                     return
                 observer = Observer(on_status, on_accepted, on_followed, waits_forever=True)
