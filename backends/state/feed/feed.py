@@ -249,8 +249,6 @@ class Feed:
             is_urgent = self.schedule.is_urgent(query)
             async with contextlib.nullcontext() if is_urgent else self._turns.take(self._engine_count(), False):
                 failure = await self._fetcher.fetch(query)
-            if is_urgent and not self.schedule.is_urgent(query):  # a query that keeps failing must not hold the others
-                self._turns.hold()
             if failure is not None:
                 if await self._watchdog.ping():
                     self._fetcher.on_unanswered(query, failure)

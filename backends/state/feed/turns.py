@@ -17,8 +17,6 @@ from backends.util.keys import POLL, TYPING, wait_out
 _IDLE_ITERATION = 0.0005
 #: How many busy iterations a turn waits for, by whether the work is urgent.
 _MAX_SKIPPED = {True: 4, False: 64}
-#: Seconds without urgent responses after which other work resumes.
-QUIET = 0.5
 #: How many turns may run at once while the user types, and otherwise if they are not urgent. After a stall of the
 #: network, their responses arrive together.
 MAX_WHILE_TYPING, MAX_NOT_URGENT = 4, 16
@@ -36,11 +34,6 @@ class Turns:
         self._queues = {is_urgent: asyncio.Lock() for is_urgent in _MAX_SKIPPED}
         self._running: dict[bool, list[float]] = {is_urgent: [] for is_urgent in _MAX_SKIPPED}
         """The start times of the running turns, oldest first."""
-        self._held_until = 0.0
-
-    def hold(self) -> None:
-        """Notes an urgent response. While more of them follow, work that is not urgent waits."""
-        self._held_until = time.monotonic() + QUIET
 
     @contextlib.asynccontextmanager
     async def take(self, nodes: int, is_urgent: bool = True) -> AsyncIterator[None]:
@@ -55,10 +48,6 @@ class Turns:
             self._running[is_urgent].remove(started)
 
     async def _wait(self, is_urgent: bool) -> None:
-        until = time.monotonic()
-        while not is_urgent and until < self._held_until:
-            until = self._held_until
-            await asyncio.sleep(until - time.monotonic())
         for _ in range(_MAX_SKIPPED[is_urgent]):
             started = time.perf_counter()
             await asyncio.sleep(0)

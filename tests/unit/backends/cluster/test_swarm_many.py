@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import traceback
 from collections import Counter
-from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -21,7 +19,6 @@ from backends.state.feed.queries import MANY_NODES, TASKS_SWAMPED
 from backends.state.fold.inputs import Listing
 from backends.state.store import Store
 from backends.util import keys
-from backends.util.errors import ApiError
 from tests.unit.backends.cluster.scripted import ManualClock, ScriptedEngine, populate, running
 
 
@@ -132,28 +129,6 @@ async def test_the_lists_of_many_nodes_are_applied_together_unless_cancelled() -
     assert (store.snapshot.containers.keys(), len(notified)) == ({"b", "c"}, 1)
 
 
-async def test_other_work_waits_while_urgent_responses_keep_arriving(monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN urgent responses that arrive every 0.3 s, until 0.9 s
-    queue, now, arrivals = turns.Turns(), 0.0, [0.3, 0.6, 0.9]
-
-    async def sleep(seconds: float) -> None:
-        nonlocal now
-        end = now + seconds
-        while arrivals and arrivals[0] < end:
-            now = arrivals.pop(0)
-            queue.hold()
-        now = end
-
-    monkeypatch.setattr(turns, "time", SimpleNamespace(monotonic=lambda: now, perf_counter=lambda: now))
-    monkeypatch.setattr(turns, "asyncio", SimpleNamespace(sleep=sleep))
-    queue.hold()
-    # THEN neither a small swarm nor urgent work waits
-    async with queue.take(MANY_NODES - 1, is_urgent=False), queue.take(MANY_NODES):
-        assert now == 0.0
-    async with queue.take(MANY_NODES, is_urgent=False):
-        assert now == pytest.approx(0.9 + turns.QUIET)
-
-
 @pytest.mark.parametrize(
     ("is_typing", "is_urgent", "at_once"),
     [(True, True, turns.MAX_WHILE_TYPING), (False, False, turns.MAX_NOT_URGENT), (False, True, 40)],
@@ -186,20 +161,6 @@ async def test_few_turns_run_at_once_unless_the_user_waits_for_them(is_typing, i
     for task in tasks:
         task.cancel()
     await asyncio.wait(tasks)
-
-
-@pytest.mark.parametrize("is_failing", [False, True])
-async def test_only_a_first_list_that_arrives_holds_other_work(is_failing: bool) -> None:
-    engine, queue = ScriptedEngine(ManualClock(), manager=False), Mock(wraps=turns.Turns())
-    if is_failing:
-        engine.fails["list container"] = ApiError("broken", status=500)
-    feed = Feed(engine, Store(), clock=engine.clock, primary=False, turns=queue)
-    feed.watch(Interest(kinds=frozenset({Kind.CONTAINER, Kind.NETWORK})))
-    feed.start()
-    await engine.clock.advance(100)
-    await feed.aclose()
-    assert sum(what == "list container" for _, what, _ in engine.calls) > 1
-    assert queue.hold.call_count == (0 if is_failing else 1)
 
 
 async def test_typing_does_not_delay_the_report_of_a_hung_manager() -> None:
