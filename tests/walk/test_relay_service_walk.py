@@ -89,10 +89,12 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         app.wait("the relay service has ended")
         assert "relay" not in manager.docker("service", "ls")
         app.wait("SSH does not reach 2 nodes")
-        # AND Events and the journal tell of it
-        for view, words in (("events", "relay service"), ("journal", "Relay service")):
+        # AND raw Events and the journal tell of it
+        for view, words in (("events", "relay service to"), ("journal", "Relay service")):
             app.keys(":")
             app.type(view)
             app.keys("Enter")
             app.wait(f"[{view.title()}]")
+            if view == "events":
+                app.keys("C-e")
             app.until(lambda _, words=words: words in app.listed(), f"the relay service in {view}")
