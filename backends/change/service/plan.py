@@ -8,7 +8,6 @@ from contextlib import suppress
 from dataclasses import replace
 from types import MappingProxyType
 
-from msgspec import structs
 from msgspec.structs import replace as changed
 
 from backends.change.cli.environment import CommandEnvironment
@@ -84,7 +83,7 @@ def _eligible_nodes(service: Service, snapshot: Snapshot, compiled: Compiled | N
     if not snapshot.nodes:
         return ()
     pins = [pin.constraint for pin in compiled.pins if pin.service == service.name] if compiled is not None else []
-    pinned = structs.replace(service, constraints=(*service.constraints, *pins))
+    pinned = changed(service, constraints=(*service.constraints, *pins))
     names = [node.name for node in placement(pinned, snapshot).fitting]
     return (("nodes", f"{len(names)} of {len(snapshot.nodes)} eligible: {listing(names, 6)}"),) if names else ()
 
