@@ -10,7 +10,7 @@ from backends.change.network.compile import new_endpoint
 from backends.change.recreate.state import MemberContainer, RecreateRun
 from backends.change.run.reaching import reach
 from backends.change.steps import ApiCall, inspect, segment
-from backends.model import Container, Kind, LinkState, Network, Node
+from backends.model import Container, Kind, Network, Node
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
 from backends.nodes.cluster_api import Cluster
@@ -18,11 +18,6 @@ from backends.util.errors import BackendError
 
 #: Seconds for a connect, during which the node asks the managers for an address.
 _CONNECT_TIMEOUT = 60.0
-
-
-def connected_nodes(cluster: Cluster) -> set[str]:
-    snapshot = cluster.snapshot
-    return {snapshot.node_id, *(id for id, link in snapshot.links.items() if id and link.state is LinkState.LIVE)}
 
 
 async def find(network: Network, node_ids: Iterable[str], cluster: Cluster) -> tuple[MemberContainer, ...]:

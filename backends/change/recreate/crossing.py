@@ -16,6 +16,7 @@ from backends.change.recreate import containers
 from backends.change.recreate.attachments import is_on, joined, moved
 from backends.change.recreate.state import RecreateRun
 from backends.change.run.identity import digest
+from backends.change.run.reaching import connected_nodes
 from backends.change.stack_change import DependsOn
 from backends.change.transfer import downtime
 from backends.change.transfer.users import DataUsers, ServiceUser
@@ -158,8 +159,8 @@ class Crossing:
         for user in users:
             await downtime.hold(run, user, partial(moved, source=self.source, target=self.target))
         for user, task in writers:
-            if task.node_id in containers.connected_nodes(run.cluster):
-                await downtime.confirm_exit(run, user, task)
+            if task.node_id in connected_nodes(run.cluster):
+                await downtime.warn_if_killed(run, user.name, task.node_id, task.container_id)
         await self._start(users)
         await self._await_tasks(specs)
 

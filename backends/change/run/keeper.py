@@ -22,7 +22,7 @@ from backends.change.overrides.interference import (
     reimposed,
 )
 from backends.change.overrides.one_writer import single_writer
-from backends.change.overrides.override import OverrideKind, extra_of, has_override, override_of, without
+from backends.change.overrides.override import OverrideKind, extra_of, has_override, holder, override_of, without
 from backends.change.run.shutdown import uninterrupted
 from backends.change.steps import Recorder, inspect
 from backends.model import Snapshot, Task
@@ -77,6 +77,10 @@ class OverrideKeeper:
         """IDs of the services that may have been updated."""
         self.superseded: dict[str, Spec] = {}
         """By service ID, the first kept spec that someone else's update has replaced."""
+        self.updated_by_others: dict[str, float] = {}
+        """By service ID, when an update that this run did not send was last noticed on a held service."""
+        self._previous: dict[str, Spec | None] = {}
+        """By service ID, the previous spec that Swarm has unless there was such an update."""
 
     async def read(self, id: str) -> Spec:
         """Inspects a service, after writing its override again if that was lost. Empty if it has been removed."""
@@ -158,10 +162,19 @@ class OverrideKeeper:
     async def _read(self, id: str) -> Spec:
         current = await self._inspect(id)
         ours = self._kept.get(id)
+        self._note_other_update(id, current)
         if not (current and ours and is_overwritten(ours, current["Spec"], self._cluster.snapshot.nodes.values())):
             return current
         await uninterrupted(self._reimpose(ours, current))
         return await self._inspect(id)
+
+    def _note_other_update(self, id: str, current: Spec) -> None:
+        """The hold of an interrupted run counts too, since nothing is known of the time since."""
+        previous = current.get("PreviousSpec")
+        is_held = bool(holder(self._kept.get(id) or current.get("Spec")))
+        if is_held and previous != self._previous.get(id):
+            self.updated_by_others[id] = self._clock.monotonic()
+        self._previous[id] = previous
 
     async def _write(self, current: Spec, spec: Spec) -> None:
         id = current["ID"]
@@ -179,6 +192,7 @@ class OverrideKeeper:
                 if earlier and not isinstance(error, ResponseLost):  # otherwise it is unknown which spec is ours
                     self._kept[id] = earlier
                 raise
+            self._previous[id] = current["Spec"]
             keeps_placement = earlier is not None and not is_restricted(earlier)
             if is_restricted(spec) or keeps_placement:
                 self._kept[id] = spec

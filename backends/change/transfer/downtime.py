@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -13,6 +14,7 @@ from backends.change.overrides.interference import scale_warning, started_elsewh
 from backends.change.overrides.override import OverrideKind, holder, released
 from backends.change.run.identity import digest
 from backends.change.run.procedure import ProcedureRun
+from backends.change.run.reaching import connected_nodes
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraints_of, pinned, with_constraints
 from backends.change.service.stopping import is_stopped, started, stopped
@@ -20,7 +22,7 @@ from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
-from backends.model import STOPPED_LABEL, Container, Kind, Node, Task
+from backends.model import STOPPED_LABEL, Container, Kind, Node
 from backends.model.spec import Spec, forced, nested, replicas
 from backends.state.data.advice import can_leave_data
 from backends.state.exits import lacked_space
@@ -62,10 +64,10 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
     for node_id in {place.node for place in users.places}:
         run.observed[node_id] = await node_time(await run.cluster.engine_at(node_id))
     for node_id, exited in running:
-        await _warn_if_killed(run, exited.service_name or exited.name, node_id, exited.id)
+        await warn_if_killed(run, exited.service_name or exited.name, node_id, exited.id)
 
 
-async def _warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_id: str) -> None:
+async def warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_id: str) -> None:
     with contextlib.suppress(BackendError):
         if await _exit_code(run, node_id, container_id) == _KILLED:
             run.warn(f"{name} did not stop within its grace period and was killed, as in a crash.")
@@ -107,24 +109,6 @@ async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Sp
 def _endpoint_settings(spec: Spec) -> tuple[object, ...]:
     """If these change, Swarm updates the service once more by itself, to allocate its virtual IPs and ports."""
     return nested(spec, "TaskTemplate", "Networks"), spec.get("Networks"), spec.get("EndpointSpec")
-
-
-async def confirm_exit(run: ProcedureRun, user: ServiceUser, task: Task) -> None:
-    """Asks the node, since Swarm may have deleted the task while it stopped. One that does not answer is skipped."""
-    limit = user.grace + _STOP_MARGIN
-    deadline = run.clock.monotonic() + limit
-    while await _still_runs(run, task):
-        if run.clock.monotonic() > deadline:
-            raise BackendError(f"{user.name} did not stop within {duration(limit)}.")
-        await run.clock.sleep(_POLL)
-    await _warn_if_killed(run, user.name, task.node_id, task.container_id)
-
-
-async def _still_runs(run: ProcedureRun, task: Task) -> bool:
-    with contextlib.suppress(BackendError):
-        details = await inspect(await run.cluster.engine_at(task.node_id), "containers", task.container_id)
-        return bool(nested(details, "State", "Running"))
-    return False
 
 
 async def wait_for_exit(run: ProcedureRun, users: DataUsers) -> None:
@@ -331,8 +315,42 @@ async def _wait_for_old_tasks(run: ProcedureRun, user: ServiceUser) -> None:
         if late > _STOP_MARGIN:
             raise BackendError("its old task has not stopped.")
         if late > _KILL_MARGIN and nodes.isdisjoint(user.homes):
-            return
+            break
         await run.clock.sleep(_POLL)
+    for node_id in sorted(set(user.homes)):
+        await _wait_for_old_containers(run, user, node_id)
+
+
+async def _wait_for_old_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> None:
+    """Any update of a stopped service deletes its tasks, and then only the node knows whether one still runs."""
+    deadline = run.clock.monotonic() + user.grace + _STOP_MARGIN
+    while names := await _running_containers(run, user, node_id):
+        if run.clock.monotonic() > deadline:
+            node = run.cluster.snapshot.node_name(node_id)
+            raise BackendError(f"its old container {listing(names)} still runs on {node}.")
+        await run.clock.sleep(_POLL)
+    if names is None:
+        await _outlast_grace_period(run, user)
+
+
+async def _running_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> list[str] | None:
+    """Returns the names of a service's containers on a node; ``None`` if the node cannot be asked."""
+    if node_id in connected_nodes(run.cluster):
+        path = f"/containers/json{query(filters=filters(label=[f'com.docker.swarm.service.id={user.id}']))}"
+        with contextlib.suppress(BackendError):
+            rows = await (await run.cluster.engine_at(node_id)).call("GET", path)
+            return [row["Names"][0].removeprefix("/") for row in rows]
+    return None
+
+
+async def _outlast_grace_period(run: ProcedureRun, user: ServiceUser) -> None:
+    """By then, a node has killed the container of a task that someone else's update has deleted."""
+    await run.service(user.id)  # the keeper notices such an update when it reads the service
+    updated_at = run.overrides.updated_by_others.get(user.id, -math.inf)
+    left = updated_at + user.grace + _KILL_MARGIN - run.clock.monotonic()
+    if left > 0:
+        run.progress(f"waiting {duration(left)}, since the old container of {user.name} may still be stopping")
+        await run.clock.sleep(left)
 
 
 async def _assigned(run: ProcedureRun, user: ServiceUser, count: int) -> tuple[str, ...]:

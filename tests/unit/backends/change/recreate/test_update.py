@@ -171,16 +171,52 @@ async def test_the_update_that_stops_a_database_leaves_its_networks(swarm, shop)
     assert list(stops.values()) == [True, True]
 
 
-async def test_a_database_is_not_started_beside_the_container_of_a_deleted_task(swarm, shop):
-    def delete_task():
-        for task in swarm.tasks():
-            swarm.world.drop_task(task["ID"])
-        swarm.expire_waits()
+def delete_stopping_task(swarm):
+    """Does what Swarm does at any update of a stopped service. The container goes on running."""
+    for task in swarm.tasks():
+        swarm.world.drop_task(task["ID"])
+    swarm.expire_waits()
 
+
+async def test_a_database_is_not_started_beside_the_container_of_a_deleted_task(swarm, shop):
     swarm.keep_running()
-    swarm.when(lambda: swarm.replicas() == 0, delete_task)
-    assert "db did not stop within" in (await swarm.run(UPDATE)).text
-    assert "starting db" not in swarm.steps[: swarm.steps.index("undoing the completed steps")]
+    swarm.when(lambda: swarm.replicas() == 0, lambda: delete_stopping_task(swarm))
+    swarm.when("undoing", swarm.expire_waits)
+    text = (await swarm.run(UPDATE)).text
+    assert "db was not changed: its old container db.1." in text
+    assert "db was not started: its old container db.1." in text
+    assert swarm.replicas() == 0
+
+
+@pytest.mark.parametrize("undo", [False, True])
+async def test_nor_does_a_recovery_start_it_there(swarm, shop, undo):
+    swarm.keep_running()
+    await swarm.kill(UPDATE, lambda: swarm.replicas() == 0)
+    delete_stopping_task(swarm)
+    swarm.when("undoing", swarm.expire_waits)
+    assert f"still runs on {HOME}" in (await swarm.recover(undo=undo)).text
+    assert swarm.replicas() == 0
+
+
+@pytest.mark.parametrize(("cause", "waits"), [("nothing", 0), ("update", 1), ("kill", 1)])
+async def test_without_its_node_a_database_waits_out_the_grace_period_if_its_task_may_be_deleted(
+    swarm, shop, monkeypatch, cause, waits
+):
+    def interrupt():
+        if cause == "update":
+            swarm.edit("db", lambda spec: spec["Labels"].update(build="2"))
+        if cause == "kill":
+            kill()
+
+    def let_time_pass():
+        swarm.clock.leapt += 15
+
+    monkeypatch.setattr("backends.change.transfer.downtime.connected_nodes", lambda cluster: set())
+    swarm.when(lambda: swarm.replicas() == 0, interrupt)
+    swarm.when("waiting 1", let_time_pass)
+    result = await swarm.run(UPDATE) or await swarm.recover(undo=False)
+    assert result.ok
+    assert sum("may still be stopping" in step for step in swarm.steps) == waits
 
 
 async def test_a_database_that_had_to_be_killed_is_reported(swarm, shop, monkeypatch):

@@ -268,7 +268,8 @@ async def test_a_failing_service_is_kept_on_all_nodes_with_its_data(swarm):
     assert {node.name for node in allowed} == {HOME, OTHER}
 
 
-async def test_an_old_task_on_other_data_delays_the_start_only_briefly():
+async def test_an_old_task_on_other_data_delays_the_start_only_briefly(monkeypatch):
+    monkeypatch.setattr(downtime, "_running_containers", AsyncMock(return_value=[]))
     old = Task(id="t", service_id="s", slot=1, node_id="elsewhere", state="running", desired_state="shutdown")
     run = Mock(tasks=AsyncMock(return_value=[old]), clock=NoWait())
     started = run.clock.now
