@@ -61,17 +61,21 @@ def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext)
 def _refusal(workspace: Workspace, action: ActionSpec, context: ActionContext) -> str:
     """Returns why an action cannot run now, or an empty string."""
     allowed = True if action.id == "back" else availability(action, context)
-    guard = workspace.input_guard
-    blind = workspace.screen.typed_blind or guard.lags or workspace.app.was_stale(guard.arrival)
-    if allowed is True and blind and action.changes and action.kinds and context.targets:
+    if allowed is True and action.changes and action.kinds and context.targets and _is_typed_blind(workspace):
         allowed = "ignored because the list was not shown yet; press the key again"
-        guard.interrupt()
+        workspace.input_guard.interrupt()
     if allowed is True:
         return ""
     loading = workspace.ctx.snapshot.listed.keys() - context.snapshot.listed.keys()
     if any(target.kind in loading for target in context.targets):
         return "the list is still loading; press the key again"
     return allowed or "not available here"
+
+
+def _is_typed_blind(workspace: Workspace) -> bool:
+    """Whether the key came before the first list, behind a queue of other keys, or at a screen that was outdated."""
+    guard = workspace.input_guard
+    return workspace.screen.typed_blind or guard.lags or workspace.app.was_stale(guard.arrival)
 
 
 def call(workspace: Workspace, name: str, arguments: Sequence[str]) -> None:
