@@ -145,12 +145,11 @@ async def test_the_run_form_knows_the_addresses_of_load_balancers() -> None:
         await s.press("end")
         await s.see(f"Address already in use: {address} (the load balancer")
         await s.press("ctrl+o")
-        await s.see("✓ free")
-        assert form.view.text("ip") not in ("", address)
-        view = form.view  # the simulation may have taken that address since
-        free = form.spec.fields["ip"].suggest(view, "")[0].text
-        after_ip = form.spec.fields["network"].suggest(view, "name=myoverlaynetwork,ip=")
-        assert (after_ip[0].text, free != address) == (f"name=myoverlaynetwork,ip={free}", True)
+        # THEN it is not the first gap, which the load balancer of a node that is not connected has
+        await s.see("probably free")
+        assert form.view.text("ip") == "10.0.9.200"
+        after_ip = form.spec.fields["network"].suggest(form.view, "name=myoverlaynetwork,ip=")
+        assert after_ip[0].text == "name=myoverlaynetwork,ip=10.0.9.200"
 
 
 async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> None:
@@ -169,7 +168,7 @@ async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> N
         await s.see("✓ free", "Reachable from", "as cache")
         await s.press("tab")
         # THEN free addresses are offered, and a used one names its owner
-        await s.see("next free", "10.0.9.200", "in use: the load balancer on worker-1")
+        await s.see("probably free", "10.0.9.200", "in use: the load balancer on worker-1")
         await s.type("10.0.9.200")
         await s.see("docker network connect --alias cache --ip 10.0.9.200 myoverlaynetwork registry-cache")
         # WHEN it is done THEN there is no prompt, and it is on it
@@ -215,17 +214,17 @@ async def test_address_in_use_reopens_the_dialog_with_the_next_free_one() -> Non
         await s.press("a")
         await s.see("myoverlaynetwork  overlay")
         await s.press("down", "tab", "tab", "tab")
-        await s.see("next free")
+        await s.see("probably free")
         # WHEN the address belongs to a load balancer on a node that was not queried
         await s.type("10.0.9.10")
         await s.press("enter")
         # THEN the dialog is there again as it was filled in, with the engine's refusal and another offer
-        await s.see("Address already in use", "10.0.9.10", "use 10.0.9.11")
+        await s.see("Address already in use", "10.0.9.10", "10.0.9.200")
         assert "myoverlaynetwork" not in s.endpoints("manager-1", "registry-cache")
         # WHEN the suggestion is taken THEN it is done
         await s.press("ctrl+o", "enter")
         await s.see("registry-cache connected to myoverlaynetwork")
-        assert s.endpoints("manager-1", "registry-cache")["myoverlaynetwork"]["IPAddress"] == "10.0.9.11"
+        assert s.endpoints("manager-1", "registry-cache")["myoverlaynetwork"]["IPAddress"] == "10.0.9.200"
 
 
 async def test_remote_container_is_connected_through_its_own_engine() -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from backends.change.network.subnets import Subnet, read, read_address
-from backends.model import Network, Snapshot
+from backends.model import Endpoint, Network, Snapshot
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 
@@ -61,12 +61,25 @@ def holders_of_addresses(network: Network, snapshot: Snapshot, *, assume_gateway
         for address in (attachment.ipv4, attachment.ipv6) if attachment is not None else ():
             holders.setdefault(address.partition("/")[0], f"{container.name}{_on(container.node_id, snapshot)}")
     for endpoint in network.endpoints:
-        balancer = endpoint.name.startswith("lb-") or endpoint.name.endswith("-endpoint")
-        owner = "the load balancer" if balancer and not endpoint.container_id else endpoint.name or "an endpoint"
+        owner = "the load balancer" if _is_balancer(endpoint) else endpoint.name or "an endpoint"
         for address in (endpoint.ipv4, endpoint.ipv6):
             holders.setdefault(address.partition("/")[0], f"{owner}{_on(endpoint.node_id, snapshot)}")
     holders.pop("", None)
     return holders
+
+
+def _is_balancer(endpoint: Endpoint) -> bool:
+    return not endpoint.container_id and (endpoint.name.startswith("lb-") or endpoint.name.endswith("-endpoint"))
+
+
+def has_unknown_holders(network: Network, snapshot: Snapshot) -> bool:
+    """Each node with a task on an overlay has a load balancer there, whose address only that node reports."""
+    index = relations(snapshot)
+    if index.is_partly_known(network):
+        return True
+    using = {task.node_id for task in index.tasks_in(network.id) if task.node_id and not task.is_over}
+    reported = {endpoint.node_id for endpoint in network.endpoints if _is_balancer(endpoint)}
+    return network.driver == "overlay" and not using <= reported
 
 
 def _first(text: str) -> str:
@@ -136,6 +149,12 @@ def far_address(network: Network, snapshot: Snapshot) -> str:
     return ""
 
 
+def suggested_address(network: Network, snapshot: Snapshot, version: int) -> str:
+    """Returns the likeliest address to be free, or an empty string. An unknown holder fills one of the first gaps."""
+    far = far_address(network, snapshot) if version == 4 and has_unknown_holders(network, snapshot) else ""
+    return far or next(iter(free_addresses(network, snapshot, version, 1)), "")
+
+
 def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) -> tuple[AddressChoice, ...]:
     """Returns completions for a partly typed IP address on ``network``.
 
@@ -144,9 +163,13 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
     """
     next_free = free_addresses(network, snapshot, version, 2 if not typed else 64)
     far = far_address(network, snapshot) if version == 4 else ""
-    offered = [AddressChoice(a, "next free" if number == 0 else "free") for number, a in enumerate(next_free)]
-    offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
     unused = describe_unused(network, snapshot)
+    first = "next free"
+    if has_unknown_holders(network, snapshot):
+        first = unused
+        next_free = () if far else next_free
+    offered = [AddressChoice(a, unused if number else first) for number, a in enumerate(next_free)]
+    offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
     if far and far.startswith(typed) and all(c.address != far for c in offered):
         offered.append(AddressChoice(far, f"{unused}, unlikely to be auto-assigned"))
     held = holders_of_addresses(network, snapshot)
@@ -164,7 +187,9 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
 
 def describe_unused(network: Network, snapshot: Snapshot) -> str:
     """Says what is known about an address that has no known holder."""
-    return "not used on this node" if relations(snapshot).is_partly_known(network) else "free"
+    if relations(snapshot).is_partly_known(network):
+        return "not used on this node"
+    return "probably free" if has_unknown_holders(network, snapshot) else "free"
 
 
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:

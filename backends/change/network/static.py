@@ -10,7 +10,12 @@ from dataclasses import replace
 from msgspec import json, structs
 
 from backends.change.diagnostic import Diagnostic, error
-from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses
+from backends.change.network.addresses import (
+    address_problem,
+    has_unknown_holders,
+    holders_of_addresses,
+    suggested_address,
+)
 from backends.change.network.subnets import read_address
 from backends.change.predict.inspector import Inspector
 from backends.change.steps import filters, query, segment
@@ -35,8 +40,10 @@ def static_address_error(text: str, version: int, flag: str, network: Network, s
     holder = holders_of_addresses(network, snapshot).get(str(read_address(text)))
     if holder is None:
         return None
-    free = free_addresses(network, snapshot, version, 1)
-    suggestion = f"use {free[0]}, the next free address" if free else "omit it to get the next free address"
+    suggestion = "omit it to get the next free address"
+    if free := suggested_address(network, snapshot, version):
+        is_certain = not has_unknown_holders(network, snapshot)
+        suggestion = f"use {free}, the next free address" if is_certain else f"try {free}"
     return error(f"Address already in use: {text} ({holder}).", flag, suggestion)
 
 

@@ -6,9 +6,15 @@ from collections.abc import Callable, Sequence
 
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import DiagnosticLevel
-from backends.change.network.addresses import address_problem, choices, describe_unused, free_addresses, subnets_of
+from backends.change.network.addresses import (
+    address_problem,
+    choices,
+    describe_unused,
+    has_unknown_holders,
+    subnets_of,
+    suggested_address,
+)
 from backends.model import Network, Snapshot
-from backends.state.relations import relations
 from tui.forms.lines import good, quiet
 from tui.forms.spec import FieldOffer, FieldSpec, FormView
 from tui.text.span import Line
@@ -32,7 +38,7 @@ def address_field(flag: str, version: int, network_of: Callable[[FormView], Netw
         if network is None or view.errors(flag) or address_problem(text, version, network)[0]:
             return None
         unused = describe_unused(network, view.snapshot)
-        return quiet(unused) if relations(view.snapshot).is_partly_known(network) else good(unused)
+        return quiet(unused) if has_unknown_holders(network, view.snapshot) else good(unused)
 
     def suggest(view: FormView, typed: str) -> Sequence[Candidate]:
         network = network_of(view)
@@ -42,6 +48,7 @@ def address_field(flag: str, version: int, network_of: Callable[[FormView], Netw
         network = network_of(view)
         if network is None or not any(f.severity is DiagnosticLevel.ERROR for f in view.errors(flag)):
             return None
-        return FieldOffer.first_of(free_addresses(network, view.snapshot, version, 1))
+        free = suggested_address(network, view.snapshot, version)
+        return FieldOffer.first_of([free] if free else [])
 
     return FieldSpec(f"IPv{version}", hint=hint, offer=offer, suggest=suggest)

@@ -35,7 +35,7 @@ from tests.unit.backends.change.world import by_id, network, task, world
 def _full() -> Snapshot:
     """``app`` attachable: gateway .1, vip .2, a task .3, a balancer .4, a container .5, one reserved .6."""
     config = IpamConfig(subnet="10.0.1.0/24", gateway="10.0.1.1", aux={"printer": "10.0.1.6"})
-    ends = (Endpoint(container_id="", name="lb-app", ipv4="10.0.1.4/24", node_id="w1"),)
+    ends = (Endpoint(container_id="", name="lb-app", ipv4="10.0.1.4/24", node_id="mgr"),)
     app = network("n-app", attachable=True, endpoints=ends)
     app = type(app)(**{f: getattr(app, f) for f in app.__struct_fields__} | {"ipam": Ipam(configs=(config,))})
     snapshot = world()
@@ -63,7 +63,7 @@ def test_used_addresses_have_their_holders() -> None:
         "10.0.1.1": "the gateway",
         "10.0.1.2": "the virtual IP of web",
         "10.0.1.3": "web.1 on mgr",
-        "10.0.1.4": "the load balancer on w1",
+        "10.0.1.4": "the load balancer on mgr",
         "10.0.1.5": "box on mgr",
         "10.0.1.6": "reserved for printer",
     }
@@ -89,6 +89,19 @@ def test_address_choices_are_filtered_by_prefix() -> None:
     assert offered("10.0.1.3")[-1] == ("10.0.1.3", "web.1 on mgr")
     assert offered("10.0.1.77") == [("10.0.1.77", "free")]
     assert offered("192.168.0.1") == []
+
+
+def test_the_first_gaps_are_not_offered_while_a_load_balancer_is_unknown() -> None:
+    # GIVEN a task on a node that has not reported its endpoints
+    snapshot = _full()
+    app = snapshot.networks["n-app"]
+    attachment = TaskAttachment(network_id="n-app", addresses=("10.0.1.8/24",))
+    far_task = task("t-web2", "s-web", 2, "w1", networks=(attachment,))
+    snapshot = replace(snapshot, tasks=by_id(*snapshot.tasks.values(), far_task))
+    # THEN 10.0.1.7, which its load balancer may well have, is not offered, and nothing is called free
+    offered = [(c.address, c.description) for c in choices(app, snapshot, "") if c.free]
+    assert offered == [("10.0.1.200", "probably free, unlikely to be auto-assigned")]
+    assert _findings("connect --ip 10.0.1.3 app lone", snapshot)[0][3] == "try 10.0.1.200"
 
 
 def test_free_addresses_respect_ip_range_and_ipv6() -> None:
