@@ -20,8 +20,9 @@ from backends.change.run.reaching import connected_nodes
 from backends.change.stack_change import DependsOn
 from backends.change.transfer import downtime
 from backends.change.transfer.users import DataUsers, ServiceUser
-from backends.model import STOPPED_LABEL, Network, Service, Snapshot, Task
+from backends.model import STOPPED_LABEL, Kind, Network, Service, Snapshot, Task
 from backends.model.spec import Spec, nested, replicas
+from backends.state.mentions import mentioned
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
@@ -66,7 +67,8 @@ class Crossing:
             elif rolling:
                 if self._can_bridge:
                     await containers.leave(run, self.source)
-                leaving = _first_to_leave(rolling, run.state.depends_on)
+                snapshot = await steps.read_swarm(run.cluster, kinds=(Kind.SERVICE,))
+                leaving = _first_to_leave(rolling, run.state.depends_on, snapshot)
                 await self._update(leaving, moved, f"removing {self.source.name} from")
             else:
                 return await containers.leave(run, self.source)
@@ -242,11 +244,13 @@ def _occupies_a_node(task: Task, snapshot: Snapshot) -> bool:
     return task.holds_resources and node is not None and node.state == "ready"
 
 
-def _first_to_leave(services: Sequence[Service], depends_on: DependsOn) -> Sequence[Service]:
-    """Callers go first: those that no other depends on, and of these the ones with published ports.
+def _first_to_leave(services: Sequence[Service], depends_on: DependsOn, snapshot: Snapshot) -> Sequence[Service]:
+    """Callers go first: those that no other depends on or names as a host, and of these the ones with published ports.
 
     While a service's last task on a network stops, its name still resolves to the virtual IP there, which refuses.
     """
     needed = {name for service in services for name in depends_on.get(service.name, ())}
+    mentions = (mention for service in services for mention in mentioned(service, snapshot))
+    needed |= {mention.service.name for mention in mentions if mention.host.certain}
     callers = [service for service in services if service.name not in needed] or services
     return [service for service in callers if service.ports] or callers

@@ -10,7 +10,7 @@ from backends.change.recreate import crossing
 from backends.change.recreate import run as procedure
 from backends.demo import container_ops
 from backends.demo.make.container import add_container
-from backends.model import Service
+from backends.model import Service, Snapshot
 from backends.model.reachability import TraceOutcome
 from backends.model.spec import replicas
 from backends.util.errors import BackendError
@@ -256,7 +256,15 @@ def test_callers_leave_first(depends_on, first):
     services = [
         Service(id=name, name=name, ports=(Mock(),) if name == "proxy" else ()) for name in ("api", "cron", "proxy")
     ]
-    assert [service.name for service in crossing._first_to_leave(services, depends_on)] == first
+    assert [service.name for service in crossing._first_to_leave(services, depends_on, Snapshot())] == first
+
+
+async def test_a_service_that_names_a_host_leaves_before_it_despite_its_published_port(swarm, shop):
+    await docker(swarm, "service update -d --publish-add 8080:80 web")
+    await swarm.create("worker", "--replicas 2 --network back --env API_URL=http://www")
+    await swarm.do(UPDATE)
+    leaving = [step.split()[-1] for step in swarm.steps if step.startswith(f"removing {TEMPORARY} from")]
+    assert leaving == ["worker", "web"]
 
 
 async def test_a_container_leaves_before_the_services_that_it_may_call(swarm, shop, monkeypatch):
