@@ -62,16 +62,12 @@ async def read_storage(
     s = cluster.snapshot
     # A lookup does not justify starting the relay service.
     connects = connects and not (cluster.nodes and cluster.nodes.relay_service.automatic)
-    reachable = {id for id, node in s.nodes.items() if connects and node.state != "down"} | _connected(s)
+    reachable = {id for id, node in s.nodes.items() if connects and node.state != "down"} | s.connected_nodes
     with contextlib.suppress(BackendError, TimeoutError):
         async with asyncio.timeout(limit):
             if services:
                 await read_tasks()
             await asyncio.gather(*map(read_node, reachable.intersection(nodes)))
-
-
-def _connected(snapshot: Snapshot) -> set[str]:
-    return {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
 
 
 def _paths(snapshot: Snapshot, planned: Collection[str]) -> list[str]:
@@ -102,7 +98,7 @@ async def watch_data(cluster: Cluster) -> None:
         # No event tells of a crash on a node that is not connected. Large swarms rely on the replica counts for that.
         oldest = now - _MAX_AGE if len(writers) <= MAX_SERVICES else 0.0
         due = [w.id for w in writers if tasks_read(w.id, s) <= oldest]
-        connected, read = _connected(s), {key: at for key, at in read.items() if at > now - _MAX_AGE}
+        connected, read = s.connected_nodes, {key: at for key, at in read.items() if at > now - _MAX_AGE}
         wanted = {(id, problem.subject) for problem in data_problems(s) for id in problem.nodes_to_ask(s) & connected}
         if (new := wanted - read.keys()) or due:
             read |= dict.fromkeys(new, now)

@@ -194,6 +194,11 @@ class Snapshot:
         """The swarm node ID of the engine that dnet-tui is connected to; empty if that engine is not in a swarm."""
         return self.engine.swarm.node_id if self.engine else ""
 
+    @property
+    def connected_nodes(self) -> set[str]:
+        """IDs of the nodes whose engines can be asked without a new login."""
+        return {self.node_id, *(id for id, link in self.links.items() if id and link.state is LinkState.LIVE)}
+
     def node_name(self, node_id: str) -> str:
         """Returns a node's host name. Falls back to the short node ID if the node is not in this snapshot.
 

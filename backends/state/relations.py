@@ -201,10 +201,15 @@ class Relations(Struct, frozen=True):
         running = (c for c in self.containers_in(network) if c.state in RUNNING)
         return tuple(sorted({c.service_name for c in running if c.service_name}))
 
+    def knows_tasks_in(self, network: Network) -> bool:
+        """Returns whether the tasks of a network's services have been fetched."""
+        fetched = self.snapshot.tasks_of
+        return Kind.TASK in self.snapshot.listed or all(service.id in fetched for service in self.services_on(network))
+
     def addresses(self, network: Network) -> AddressUse:
         services = self.services_on(network)
         tasks: tuple[Task, ...] | None = self.tasks_in(network.id)
-        if Kind.TASK not in self.snapshot.listed and any(s.id not in self.snapshot.tasks_of for s in services):
+        if not self.knows_tasks_in(network):
             tasks = None
         nodes = self.snapshot.nodes
         containers = self.containers_in(network)

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from backends.model import LinkState, Network, Snapshot
+from backends.model import Network, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
 from backends.nodes.probe.pings import ping_from_balancer
@@ -122,9 +122,8 @@ async def _targets(cluster: Cluster, snapshot: Snapshot, node_id: str, network: 
     peers = {id for id, node in snapshot.nodes.items() if node.state == "ready" and id != node_id}
     addresses = _task_addresses(network, peers, snapshot)
     if network.ingress:
-        connected = {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
         without_tasks = peers - addresses.keys()
-        for peer_id in sorted(without_tasks & connected)[:_MAX_ASKED]:
+        for peer_id in sorted(without_tasks & snapshot.connected_nodes)[:_MAX_ASKED]:
             addresses[peer_id] = await _endpoint_addresses(cluster, peer_id, network)
     targets: dict[str, list[str]] = {}
     for peer_id in sorted(addresses):

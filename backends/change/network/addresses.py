@@ -73,13 +73,19 @@ def _is_balancer(endpoint: Endpoint) -> bool:
 
 
 def has_unknown_holders(network: Network, snapshot: Snapshot) -> bool:
-    """Each node with a task on an overlay has a load balancer there, whose address only that node reports."""
+    """Returns whether an address that seems unused may be taken.
+
+    On an overlay, each node reports only its own standalone containers and load balancer.
+    """
     index = relations(snapshot)
     if index.is_partly_known(network):
         return True
+    if network.driver != "overlay":
+        return False
+    ready = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
     using = {task.node_id for task in index.tasks_in(network.id) if task.node_id and not task.is_over}
     reported = {endpoint.node_id for endpoint in network.endpoints if _is_balancer(endpoint)}
-    return network.driver == "overlay" and not using <= reported
+    return not (index.knows_tasks_in(network) and ready <= snapshot.connected_nodes and using <= reported)
 
 
 def _first(text: str) -> str:

@@ -16,9 +16,8 @@ from backends.change.recreate import containers
 from backends.change.recreate.attachments import is_on, joined, moved
 from backends.change.recreate.state import RecreateRun
 from backends.change.run.identity import digest
-from backends.change.run.reaching import connected_nodes
 from backends.change.stack_change import DependsOn
-from backends.change.transfer import downtime
+from backends.change.transfer import downtime, old_tasks
 from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.model import STOPPED_LABEL, Kind, Network, Service, Snapshot, Task
 from backends.model.spec import Spec, nested, replicas
@@ -158,13 +157,24 @@ class Crossing:
         for user in users:
             if holder(specs[user.id]):  # all stop at once, since the change below waits for each
                 await downtime.hold(run, user)
-        for user in users:
-            await downtime.hold(run, user, partial(moved, source=self.source, target=self.target))
+        problems = await self._change_networks(users)
         for user, task in writers:
-            if task.node_id in connected_nodes(run.cluster):
+            if task.node_id in run.cluster.snapshot.connected_nodes:
                 await downtime.warn_if_killed(run, user.name, task.node_id, task.container_id)
-        await self._start(users)
+        await self._start([user for user in users if user.id not in problems])
+        if problems:
+            raise BackendError(" ".join(problems.values()))
         await self._await_tasks(specs)
+
+    async def _change_networks(self, users: Sequence[ServiceUser]) -> dict[str, str]:
+        """Returns a sentence by ID for each that failed. One that does not stop must not keep the others down."""
+        problems = {}
+        for user in users:
+            try:
+                await downtime.hold(self.run, user, partial(moved, source=self.source, target=self.target))
+            except old_tasks.StillRunning as error:
+                problems[user.id] = str(error)
+        return problems
 
     def _with_present_count(self, user: ServiceUser, spec: Spec) -> ServiceUser:
         """One that someone has scaled to 0 stays so. More replicas would start on the same data."""

@@ -29,7 +29,6 @@ from backends.change.recreate.requests import NetworkUpdate
 from backends.change.recreate.settings import NetworkSettings
 from backends.change.recreate.state import MemberContainer, RecreateState
 from backends.change.run.procedure import Remaining
-from backends.change.run.reaching import connected_nodes
 from backends.change.steps import ApiCall, Compiled, Recorder, segment
 from backends.change.transfer import users
 from backends.change.transfer.anonymous import check_anonymous
@@ -172,7 +171,7 @@ async def _containers(
     if not network.attachable:
         return ()
     running = await inspector.attached_containers(network.id)
-    attached = await containers.find(network, {*running.values(), *connected_nodes(cluster)}, cluster)
+    attached = await containers.find(network, {*running.values(), *cluster.snapshot.connected_nodes}, cluster)
     if attached and "attachable" not in new.switches:
         names = listing([container.name for container in attached])
         raise refuse(f"Only an attachable network can have {names}", "attachable", "disconnect the containers first")

@@ -20,7 +20,6 @@ from backends.change.recreate.state import RecreateRun, RecreateState
 from backends.change.run.executor import Step
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureSteps
-from backends.change.run.reaching import connected_nodes
 from backends.change.steps import ApiCall, inspect, segment
 from backends.change.transfer import downtime
 from backends.change.transfer.users import DataUsers, placed
@@ -241,7 +240,7 @@ async def _remove(run: RecreateRun, network: Network) -> None:
 
 async def _require_forgotten(run: RecreateRun) -> None:
     """A node that keeps its copy of a removed network would attach new tasks to it, since it looks it up by name."""
-    for node_id in connected_nodes(run.cluster):
+    for node_id in run.cluster.snapshot.connected_nodes:
         if not await _becomes_true(run, partial(_has_forgotten, run, node_id)):
             node = run.cluster.snapshot.node_name(node_id)
             hint = f"There, {command_line('docker network inspect', run.state.name)} shows what keeps it."

@@ -77,8 +77,8 @@ class OverrideKeeper:
         """IDs of the services that may have been updated."""
         self.superseded: dict[str, Spec] = {}
         """By service ID, the first kept spec that someone else's update has replaced."""
-        self.updated_by_others: dict[str, float] = {}
-        """By service ID, when an update that this run did not send was last noticed on a held service."""
+        self.tasks_maybe_deleted_at: dict[str, float] = {}
+        """By service ID, when a held service was last found to have had an update that this run did not send."""
         self._previous: dict[str, Spec | None] = {}
         """By service ID, the previous spec that Swarm has unless there was such an update."""
 
@@ -173,7 +173,7 @@ class OverrideKeeper:
         previous = current.get("PreviousSpec")
         is_held = bool(holder(self._kept.get(id) or current.get("Spec")))
         if is_held and previous != self._previous.get(id):
-            self.updated_by_others[id] = self._clock.monotonic()
+            self.tasks_maybe_deleted_at[id] = self._clock.monotonic()
         self._previous[id] = previous
 
     async def _write(self, current: Spec, spec: Spec) -> None:

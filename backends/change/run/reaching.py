@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 from collections.abc import Iterable, Iterator
 
-from backends.model import LinkState
 from backends.model.api import Engine
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
@@ -22,11 +21,6 @@ class NodesNeeded(Unreachable):
 
 class RootNeeded(NodesNeeded):
     """Raised if only a helper container would give root on some nodes."""
-
-
-def connected_nodes(cluster: Cluster) -> set[str]:
-    snapshot = cluster.snapshot
-    return {snapshot.node_id, *(id for id, link in snapshot.links.items() if id and link.state is LinkState.LIVE)}
 
 
 @contextlib.contextmanager

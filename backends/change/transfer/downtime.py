@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -14,12 +13,13 @@ from backends.change.overrides.interference import scale_warning, started_elsewh
 from backends.change.overrides.override import OverrideKind, holder, released
 from backends.change.run.identity import digest
 from backends.change.run.procedure import ProcedureRun
-from backends.change.run.reaching import connected_nodes
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraints_of, pinned, with_constraints
 from backends.change.service.stopping import is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
+from backends.change.transfer import old_tasks
+from backends.change.transfer.old_tasks import STOP_MARGIN
 from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import STOPPED_LABEL, Container, Kind, Node
@@ -31,19 +31,15 @@ from backends.util.wording import duration, listing
 
 #: Seconds between polls.
 _POLL = 0.2
-#: Seconds for a stop beyond its grace period.
-_STOP_MARGIN = 60.0
 #: Seconds for Swarm to give a task a node.
 _ASSIGN_TIMEOUT = 20.0
-#: Seconds beyond its grace period for a task that is on other data, whose node may be down.
-_KILL_MARGIN = 5.0
 #: Seconds after which a task without a node, or not accepted by it, is stalled. A crash loop passes these states too.
 _STALL = 3.0
 _KILLED = "137"
 
 
 async def stop(run: ProcedureRun, users: DataUsers) -> None:
-    """Stops the users, and waits until their containers have exited. Raises ``BackendError``."""
+    """Stops the users, and waits until no container uses their ``places``. Raises ``BackendError``."""
     await _guard(run, users)
     for user in users.services:
         spec = (await run.service(user.id)).get("Spec")
@@ -57,7 +53,7 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
         if user.replicas != 0:
             await hold(run, user)
     for container in users.containers:
-        call = ApiCall("POST", f"/containers/{segment(container.id)}/stop", timeout=container.grace + _STOP_MARGIN)
+        call = ApiCall("POST", f"/containers/{segment(container.id)}/stop", timeout=container.grace + STOP_MARGIN)
         await run.send(call, node=container.node)
     run.observed |= await _digests(run, users)
     await wait_for_exit(run, users)
@@ -84,7 +80,10 @@ async def _guard(run: ProcedureRun, users: DataUsers) -> None:
 
 
 async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
-    """Stops a service, confines it to its homes and applies ``change``, in one update unless that is unsafe."""
+    """Stops a service, confines it to its homes and applies ``change``. This is the safe way to edit a stopped one.
+
+    Networks and ports are changed by a second update, once the old task has ended.
+    """
     title = run.title
     nodes = await _nodes(run)
 
@@ -100,9 +99,9 @@ async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Sp
         current = await run.spec(user.id)
     if current and is_stopped(current) and holding(current) != current:
         try:
-            await _wait_for_old_tasks(run, user)
-        except BackendError as error:
-            raise BackendError(f"{user.name} was not changed: {error}") from None
+            await old_tasks.wait_until_ended(run, user)
+        except old_tasks.StillRunning as error:
+            raise old_tasks.StillRunning(f"{user.name} was not changed: {error}") from None
     await run.update_service(user.id, holding)
 
 
@@ -112,7 +111,7 @@ def _endpoint_settings(spec: Spec) -> tuple[object, ...]:
 
 
 async def wait_for_exit(run: ProcedureRun, users: DataUsers) -> None:
-    limit = max((user.grace for user in users.services), default=0) + _STOP_MARGIN
+    limit = max((user.grace for user in users.services), default=0) + STOP_MARGIN
     deadline = run.clock.monotonic() + limit
     nodes = {place.node for place in users.places}
     while True:
@@ -288,7 +287,7 @@ async def release(
 async def _scale_up(run: ProcedureRun, user: ServiceUser, spec: Spec) -> None:
     """Replicas on several nodes start one by one, each time with one more node allowed."""
     if is_stopped(spec):
-        await _wait_for_old_tasks(run, user)
+        await old_tasks.wait_until_ended(run, user)
     if not user.replicas:
         return await run.update_service(user.id, started)
     title = run.title
@@ -305,52 +304,6 @@ async def _scale_up(run: ProcedureRun, user: ServiceUser, spec: Spec) -> None:
         if by_slot and found != homes:
             await run.update_service(user.id, partial(scaled, 0, homes))
             raise BackendError(f"Swarm did not place replica {count} on {run.cluster.snapshot.node_name(homes[-1])}.")
-
-
-async def _wait_for_old_tasks(run: ProcedureRun, user: ServiceUser) -> None:
-    """Swarm would start a new task while the one that was scaled away still writes to the same data."""
-    since = run.clock.monotonic()
-    while nodes := {task.node_id for task in await run.tasks(user.id) if task.holds_resources}:
-        late = run.clock.monotonic() - since - user.grace
-        if late > _STOP_MARGIN:
-            raise BackendError("its old task has not stopped.")
-        if late > _KILL_MARGIN and nodes.isdisjoint(user.homes):
-            break
-        await run.clock.sleep(_POLL)
-    for node_id in sorted(set(user.homes)):
-        await _wait_for_old_containers(run, user, node_id)
-
-
-async def _wait_for_old_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> None:
-    """Any update of a stopped service deletes its tasks, and then only the node knows whether one still runs."""
-    deadline = run.clock.monotonic() + user.grace + _STOP_MARGIN
-    while names := await _running_containers(run, user, node_id):
-        if run.clock.monotonic() > deadline:
-            node = run.cluster.snapshot.node_name(node_id)
-            raise BackendError(f"its old container {listing(names)} still runs on {node}.")
-        await run.clock.sleep(_POLL)
-    if names is None:
-        await _outlast_grace_period(run, user)
-
-
-async def _running_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> list[str] | None:
-    """Returns the names of a service's containers on a node; ``None`` if the node cannot be asked."""
-    if node_id in connected_nodes(run.cluster):
-        path = f"/containers/json{query(filters=filters(label=[f'com.docker.swarm.service.id={user.id}']))}"
-        with contextlib.suppress(BackendError):
-            rows = await (await run.cluster.engine_at(node_id)).call("GET", path)
-            return [row["Names"][0].removeprefix("/") for row in rows]
-    return None
-
-
-async def _outlast_grace_period(run: ProcedureRun, user: ServiceUser) -> None:
-    """By then, a node has killed the container of a task that someone else's update has deleted."""
-    await run.service(user.id)  # the keeper notices such an update when it reads the service
-    updated_at = run.overrides.updated_by_others.get(user.id, -math.inf)
-    left = updated_at + user.grace + _KILL_MARGIN - run.clock.monotonic()
-    if left > 0:
-        run.progress(f"waiting {duration(left)}, since the old container of {user.name} may still be stopping")
-        await run.clock.sleep(left)
 
 
 async def _assigned(run: ProcedureRun, user: ServiceUser, count: int) -> tuple[str, ...]:

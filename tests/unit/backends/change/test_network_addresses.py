@@ -25,6 +25,8 @@ from backends.model import (
     Endpoint,
     Ipam,
     IpamConfig,
+    Link,
+    LinkState,
     Snapshot,
     TaskAttachment,
 )
@@ -51,7 +53,8 @@ def _full() -> Snapshot:
         task("t-web1", "s-web", 1, "mgr", networks=(TaskAttachment(network_id="n-app", addresses=("10.0.1.3/24",)),))
     )
     networks = MappingProxyType({**snapshot.networks, "n-app": app})
-    return replace(snapshot, networks=networks, containers=by_id(container, lone), tasks=tasks)
+    links = dict.fromkeys(snapshot.nodes, Link(endpoint="", state=LinkState.LIVE))
+    return replace(snapshot, networks=networks, containers=by_id(container, lone), tasks=tasks, links=links)
 
 
 def test_used_addresses_have_their_holders() -> None:
@@ -91,15 +94,20 @@ def test_address_choices_are_filtered_by_prefix() -> None:
     assert offered("192.168.0.1") == []
 
 
-def test_the_first_gaps_are_not_offered_while_a_load_balancer_is_unknown() -> None:
-    # GIVEN a task on a node that has not reported its endpoints
-    snapshot = _full()
-    app = snapshot.networks["n-app"]
-    attachment = TaskAttachment(network_id="n-app", addresses=("10.0.1.8/24",))
-    far_task = task("t-web2", "s-web", 2, "w1", networks=(attachment,))
-    snapshot = replace(snapshot, tasks=by_id(*snapshot.tasks.values(), far_task))
-    # THEN 10.0.1.7, which its load balancer may well have, is not offered, and nothing is called free
-    offered = [(c.address, c.description) for c in choices(app, snapshot, "") if c.free]
+FAR_TASK = task("t-web2", "s-web", 2, "w1", networks=(TaskAttachment(network_id="n-app", addresses=("10.0.1.8/24",)),))
+
+
+@pytest.mark.parametrize(
+    "gap",
+    [
+        pytest.param({"tasks": by_id(*_full().tasks.values(), FAR_TASK)}, id="a node has not reported its balancer"),
+        pytest.param({"links": {}}, id="a node is not connected"),
+        pytest.param({"listed": {}, "tasks_of": {}}, id="the tasks are not loaded"),
+    ],
+)
+def test_the_first_gaps_are_not_offered_while_a_holder_may_be_unknown(gap) -> None:
+    snapshot = replace(_full(), **gap)
+    offered = [(c.address, c.description) for c in choices(snapshot.networks["n-app"], snapshot, "") if c.free]
     assert offered == [("10.0.1.200", "probably free, unlikely to be auto-assigned")]
     assert _findings("connect --ip 10.0.1.3 app lone", snapshot)[0][3] == "try 10.0.1.200"
 

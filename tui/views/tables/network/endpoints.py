@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from backends.model import Changes, Key, Kind, LinkState, Network, Snapshot
+from backends.model import Changes, Key, Kind, Network, Snapshot
 from backends.state.relations import relations
 from backends.state.severity import severity
 from tui.text.span import Line, muted
@@ -64,11 +64,14 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
     snapshot = ctx.snapshot
     if snapshot.lacks_swarm_state:
         return ((("This node only: the other nodes' endpoints are known to the managers.", "faint"),),)
-    connected = {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
     # A node that does not use the network has nothing to report.
     using = {task.node_id for task in relations(snapshot).tasks_in(network.id) if task.state == "running"}
-    awaited = (connected if network.ingress else using) - {end.node_id for end in network.endpoints}
-    where = f"{len(connected - awaited)} of {len(snapshot.nodes)} nodes" if snapshot.links else "this node only"
+    awaited = (snapshot.connected_nodes if network.ingress else using) - {end.node_id for end in network.endpoints}
+    where = (
+        f"{len(snapshot.connected_nodes - awaited)} of {len(snapshot.nodes)} nodes"
+        if snapshot.links
+        else "this node only"
+    )
     text = f"Tasks: all nodes. Load balancers and standalone containers: {where}."
     return (((text, "faint"),),)
 

@@ -194,7 +194,7 @@ async def test_nor_does_a_recovery_start_it_there(swarm, shop, undo):
     await swarm.kill(UPDATE, lambda: swarm.replicas() == 0)
     delete_stopping_task(swarm)
     swarm.when("undoing", swarm.expire_waits)
-    assert f"still runs on {HOME}" in (await swarm.recover(undo=undo)).text
+    assert f"has not stopped on {HOME}" in (await swarm.recover(undo=undo)).text
     assert swarm.replicas() == 0
 
 
@@ -211,12 +211,28 @@ async def test_without_its_node_a_database_waits_out_the_grace_period_if_its_tas
     def let_time_pass():
         swarm.clock.leapt += 15
 
-    monkeypatch.setattr("backends.change.transfer.downtime.connected_nodes", lambda cluster: set())
+    monkeypatch.setattr("backends.change.transfer.old_tasks._running_containers", AsyncMock(return_value=None))
     swarm.when(lambda: swarm.replicas() == 0, interrupt)
     swarm.when("waiting 1", let_time_pass)
     result = await swarm.run(UPDATE) or await swarm.recover(undo=False)
     assert result.ok
     assert sum("may still be stopping" in step for step in swarm.steps) == waits
+
+
+async def test_a_database_that_does_not_stop_keeps_no_other_service_down(swarm, shop):
+    def stick():
+        swarm.keep_running()
+        swarm.when(lambda: swarm.replicas() == 0, let_time_pass)
+
+    def let_time_pass():
+        swarm.clock.leap = 3.0
+
+    for name in ("api", "mail"):
+        await swarm.create(name, "--network back")
+    swarm.when("adding back", stick)
+    swarm.when("undoing", let_time_pass)
+    assert "db was not changed" in (await swarm.run(UPDATE)).text
+    assert [swarm.replicas(name) for name in ("api", "db", "mail")] == [1, 0, 1]
 
 
 async def test_a_database_that_had_to_be_killed_is_reported(swarm, shop, monkeypatch):

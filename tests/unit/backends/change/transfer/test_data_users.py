@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import copy
+from itertools import chain, repeat
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from backends.change.service.pinning import constraints_of
-from backends.change.transfer import downtime
+from backends.change.transfer import downtime, old_tasks
 from backends.change.transfer.users import Place, ServiceUser
 from backends.demo import container_ops
 from backends.demo.make.task import set_state
@@ -269,12 +270,32 @@ async def test_a_failing_service_is_kept_on_all_nodes_with_its_data(swarm):
 
 
 async def test_an_old_task_on_other_data_delays_the_start_only_briefly(monkeypatch):
-    monkeypatch.setattr(downtime, "_running_containers", AsyncMock(return_value=[]))
+    monkeypatch.setattr(old_tasks, "_running_containers", AsyncMock(return_value=[]))
     old = Task(id="t", service_id="s", slot=1, node_id="elsewhere", state="running", desired_state="shutdown")
     run = Mock(tasks=AsyncMock(return_value=[old]), clock=NoWait())
     started = run.clock.now
-    await downtime._wait_for_old_tasks(run, ServiceUser(id="s", name="db", homes=("home",), grace=10))
+    await old_tasks.wait_until_ended(run, ServiceUser(id="s", name="db", replicas=1, homes=("home",), grace=10))
     assert 10 < run.clock.now - started < 20
+
+
+async def test_a_container_that_was_seen_counts_while_its_node_does_not_answer(monkeypatch):
+    monkeypatch.setattr(old_tasks, "_running_containers", AsyncMock(side_effect=chain([["db.1"]], repeat(None))))
+    run = Mock(tasks=AsyncMock(return_value=[]), clock=NoWait())
+    with pytest.raises(old_tasks.StillRunning, match=r"db\.1 has not stopped"):
+        await old_tasks.wait_until_ended(run, ServiceUser(id="s", name="db", replicas=1, homes=("home",)))
+
+
+async def test_a_global_service_is_not_started_beside_its_old_task(swarm):
+    def let_time_pass():
+        swarm.clock.leap = 2.0
+
+    await swarm.create_db(f"--mode global --constraint node.hostname=={HOME}")
+    swarm.keep_running()
+    let_time_pass()
+    swarm.when("undoing", let_time_pass)
+    text = (await swarm.run(f"backup db {swarm.folder}/db.tar.gz")).text
+    assert "db was not started: its old task has not stopped" in text
+    assert swarm.nodes() == [HOME]
 
 
 def test_a_cluster_volume_is_not_the_local_volume_of_that_name():

@@ -1,0 +1,82 @@
+"""Waits for the old tasks of a stopped service, since Swarm would start new ones beside them on the same data.
+
+Any update of a stopped service deletes its tasks. Only the node then knows whether a container still runs.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+
+from backends.change.run.procedure import ProcedureRun
+from backends.change.steps import filters, query
+from backends.change.transfer.users import ServiceUser
+from backends.model import Kind, Node
+from backends.util.errors import BackendError
+from backends.util.wording import duration, listing
+
+#: Seconds for a stop beyond its grace period.
+STOP_MARGIN = 60.0
+#: Seconds beyond its grace period after which a node that works has killed a container.
+_KILL_MARGIN = 5.0
+#: Seconds between polls.
+_POLL = 0.2
+
+
+class StillRunning(BackendError):
+    """An old task, or its container, has not ended in time."""
+
+
+async def wait_until_ended(run: ProcedureRun, user: ServiceUser) -> None:
+    """Raises ``BackendError``, such as ``StillRunning`` with a clause on the service."""
+    since = run.clock.monotonic()
+    while nodes := {task.node_id for task in await run.tasks(user.id) if task.holds_resources}:
+        late = run.clock.monotonic() - since - user.grace
+        if late > STOP_MARGIN:
+            raise StillRunning("its old task has not stopped.")
+        if late > _KILL_MARGIN and nodes.isdisjoint(await _nodes_to_start_on(run, user)):
+            break
+        await run.clock.sleep(_POLL)
+    for node_id in sorted(set(user.homes)):
+        await _wait_for_containers(run, user, node_id)
+
+
+async def _nodes_to_start_on(run: ProcedureRun, user: ServiceUser) -> set[str]:
+    """A global service has no homes, and starts on every node that is up."""
+    if user.replicas is not None:
+        return set(user.homes)
+    nodes = await run.cluster.engine.list(Kind.NODE)
+    return {node.id for node in nodes if isinstance(node, Node) and node.state == "ready"}
+
+
+async def _wait_for_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> None:
+    deadline = run.clock.monotonic() + user.grace + STOP_MARGIN
+    running = await _running_containers(run, user, node_id)
+    if running is None:
+        await _outlast_grace_period(run, user)
+    while running:
+        if run.clock.monotonic() > deadline:
+            node = run.cluster.snapshot.node_name(node_id)
+            raise StillRunning(f"its old container {listing(running)} has not stopped on {node}.")
+        await run.clock.sleep(_POLL)
+        if (answer := await _running_containers(run, user, node_id)) is not None:
+            running = answer
+
+
+async def _running_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> list[str] | None:
+    """Returns the names of a service's containers on a node; ``None`` if the node cannot be asked."""
+    if node_id in run.cluster.snapshot.connected_nodes:
+        path = f"/containers/json{query(filters=filters(label=[f'com.docker.swarm.service.id={user.id}']))}"
+        with contextlib.suppress(BackendError):
+            rows = await (await run.cluster.engine_at(node_id)).call("GET", path)
+            return [row["Names"][0].removeprefix("/") for row in rows]
+    return None
+
+
+async def _outlast_grace_period(run: ProcedureRun, user: ServiceUser) -> None:
+    await run.service(user.id)  # the keeper notices someone else's update when it reads the service
+    deleted_at = run.overrides.tasks_maybe_deleted_at.get(user.id, -math.inf)
+    left = deleted_at + user.grace + _KILL_MARGIN - run.clock.monotonic()
+    if left > 0:
+        run.progress(f"waiting {duration(left)}, since the old container of {user.name} may still be stopping")
+        await run.clock.sleep(left)
