@@ -100,7 +100,7 @@ def nodes_for_services(compiled: Compiled, snapshot: Snapshot) -> set[str]:
     return node_ids
 
 
-async def _unreachable(node_ids: Collection[str], inspector: Inspector) -> list[str]:
+async def unreachable_nodes(node_ids: Collection[str], inspector: Inspector) -> list[str]:
     listed = await asyncio.gather(*map(inspector.volumes, node_ids))
     return [id for id, known in zip(node_ids, listed, strict=True) if known is None]
 
@@ -113,7 +113,7 @@ def _with_warnings(compiled: Compiled, volumes: NodeVolumes, snapshot: Snapshot,
 
 async def with_unguarded(compiled: Compiled, volumes: NodeVolumes, inspector: Inspector) -> Compiled:
     """Adds to a plan the nodes on which ``volumes`` cannot get a guard container, and a warning for each."""
-    unguarded = {id: volumes[id] for id in await _unreachable(volumes, inspector)}
+    unguarded = {id: volumes[id] for id in await unreachable_nodes(volumes, inspector)}
     return _with_warnings(compiled, unguarded, inspector.snapshot, _USE_RELAY)
 
 
@@ -121,7 +121,7 @@ async def with_guard_warnings(compiled: Compiled, inspector: Inspector) -> Compi
     """Like ``with_unguarded``, for a change that stops services. A guard service needs no access to its node."""
     snapshot = inspector.snapshot
     volumes, served = _stopped_volumes(compiled, snapshot), nodes_for_services(compiled, snapshot)
-    for id in await _unreachable(volumes, inspector):
+    for id in await unreachable_nodes(volumes, inspector):
         if id in served:
             compiled = replace(compiled, guarded_by_services=(*compiled.guarded_by_services, id))
         elif id in snapshot.nodes and guard_service.can_run(snapshot.nodes[id]):
@@ -155,19 +155,24 @@ def guard_facts(volumes: NodeVolumes, until: str = "") -> tuple[tuple[str, str],
     return (("guards", f"the {noun} {names} against a prune, with an idle container, {when}"),) if names else ()
 
 
-def stop_facts(compiled: Compiled, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
-    """Like ``guard_facts``, for a change that stops services."""
-    volumes = {id: names for id, names in _stopped_volumes(compiled, snapshot).items() if id not in compiled.unguarded}
-    by_services = {id: names for id, names in volumes.items() if id in compiled.guarded_by_services}
-    by_containers = {id: names for id, names in volumes.items() if id not in by_services}
+def guard_kinds(by_containers: NodeVolumes, by_services: NodeVolumes) -> str:
+    """Says which volumes get which kind of guard. Empty if there are none."""
     parts = []
     if by_containers:
         parts.append(f"{_names(by_containers)} with an idle container")
     if by_services:
         parts.append(f"{_names(by_services)} with an idle service and config ({GUARD_PREFIX}*)")
-    if not parts:
+    return "; ".join(parts)
+
+
+def stop_facts(compiled: Compiled, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
+    """Like ``guard_facts``, for a change that stops services."""
+    volumes = {id: names for id, names in _stopped_volumes(compiled, snapshot).items() if id not in compiled.unguarded}
+    by_services = {id: names for id, names in volumes.items() if id in compiled.guarded_by_services}
+    by_containers = {id: names for id, names in volumes.items() if id not in by_services}
+    if not (kinds := guard_kinds(by_containers, by_services)):
         return ()
-    text = f"against a prune until dnet-tui start: {'; '.join(parts)}"
+    text = f"against a prune until dnet-tui start: {kinds}"
     if by_services and any(pin_of(as_object(each.after)) for each in compiled.targets):
         text += ". A plain docker stack deploy drops pins, and then prefers other nodes: put them in the Compose file"
     return (("guards", text),)

@@ -108,7 +108,7 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
     if _is_held_down(ours) and not is_stopped(theirs):
         where = _node_names(nodes, snapshot)
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
-        return f"{cause}, which started it too early. It was stopped until this command had finished.{wrote}"
+        return f"{cause}, which started it too early. It was stopped again.{wrote}"
     return ""
 
 
@@ -118,9 +118,30 @@ def overlaps(ours: Spec, tasks: Collection[Task], snapshot: Snapshot) -> Iterato
     started_on = {task.node_id for task in tasks if task.is_active and task.node_id}
     if written_sharing(checked_service(ours).service, snapshot) == "local":
         stopping_on &= started_on
-    if _is_held_down(ours) and started_on and stopping_on:
+    if _is_held_down(ours) and started_on and stopping_on and _writes_files(ours, snapshot):
         where = _node_names(stopping_on, snapshot)
         yield f"Its old task on {where} was still stopping, so two may have used the same files: check its data."
+
+
+def _writes_files(spec: Spec, snapshot: Snapshot) -> bool:
+    service = checked_service(spec).service
+    return bool(stores_at_risk(service, snapshot)) or written_sharing(service, snapshot) != "local"
+
+
+def second_writers(ours: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
+    """Returns a sentence if a held service runs two tasks for one slot on a node.
+
+    An update does that if it is ``start-first``, or if the old task takes longer than Swarm's one minute to stop.
+    """
+    counts = Counter((task.node_id, task.slot) for task in tasks if task.state == "running")
+    nodes = {node_id for (node_id, _), count in counts.items() if count > 1}
+    if not (nodes and holder(ours) and _writes_files(ours, snapshot)) or is_stopped(ours):
+        return ""
+    return second_writer_text(ours["Name"], _node_names(nodes, snapshot))
+
+
+def second_writer_text(name: str, where: str) -> str:
+    return f"After someone's update, two tasks of {name} ran on {where} with the same files: check its data."
 
 
 def started_elsewhere(name: str, tasks: Iterable[Task], homes: Collection[str], snapshot: Snapshot) -> list[str]:
@@ -144,6 +165,8 @@ def overwrite_warning(ours: Spec, theirs: Spec) -> str:
     """Says what was set back in an update that did no harm."""
     if added_replicas(ours, theirs):
         return scale_warning(ours["Name"], replicas(theirs) or 0, replicas(ours) or 0)
+    if set(constraints_of(ours)) <= set(constraints_of(theirs)):
+        return f"Someone updated {ours['Name']} meanwhile, which may have restarted it."
     return f"Someone updated {ours['Name']} meanwhile. Its placement was set back."
 
 

@@ -33,6 +33,11 @@ _SPARE_STAGES = 11
 _POLL = 1.0
 
 
+class NetworkRemoved(BackendError):
+    def __init__(self, name: str) -> None:
+        super().__init__(f"Someone has removed the network {name}, as a prune does.")
+
+
 @dataclass(frozen=True, slots=True)
 class Crossing:
     run: RecreateRun
@@ -44,7 +49,16 @@ class Crossing:
     """Called when the rolling services are on both networks, and nothing has left ``source``."""
 
     async def carry_out(self) -> None:
-        """Raises ``BackendError``."""
+        """Raises ``BackendError``. A prune can remove ``target`` until its first member has arrived."""
+        try:
+            await self._cross()
+        except BackendError as error:
+            networks = await self.run.cluster.engine.list(Kind.NETWORK)
+            if not any(isinstance(network, Network) and network.id == self.target.id for network in networks):
+                raise NetworkRemoved(self.target.name) from error
+            raise
+
+    async def _cross(self) -> None:
         run = self.run
         once_joined = self.once_joined
         if run.resumed or self.is_undo:

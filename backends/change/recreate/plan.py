@@ -10,7 +10,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, did_you_mean, refuse
 from backends.change.diagnostic import DiagnosticLevel
 from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.guarding.planning import volumes_in_use, with_unguarded
+from backends.change.guarding.planning import guard_kinds, unreachable_nodes, volumes_in_use, with_unguarded
 from backends.change.maintenance import planning, steps
 from backends.change.maintenance.plan_warnings import missing_health_checks
 from backends.change.names import find_network
@@ -24,7 +24,7 @@ from backends.change.overrides.respecting import refuse_if_held
 from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
-from backends.change.recreate import containers, settings, wording
+from backends.change.recreate import containers, guards, settings, wording
 from backends.change.recreate.requests import NetworkUpdate
 from backends.change.recreate.settings import NetworkSettings
 from backends.change.recreate.state import MemberContainer, RecreateState
@@ -73,11 +73,15 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     stopping_ids = {user.id for user in stopping.services}
     rolling = [service for service in services if service.id not in stopping_ids]
     volumes = _volumes(stopping, inspector.snapshot)
+    unreachable = {id: volumes.pop(id) for id in await unreachable_nodes(volumes, inspector)}
+    by_services = tuple(guards.planned(stopping, unreachable, inspector.snapshot))
+    unguarded = {id: names for id, names in unreachable.items() if all(each.node != id for each in by_services)}
     state = RecreateState(
         locks=tuple(sorted({f"network {network.name}", *steps.locks_of(services)})),
         nodes=tuple(sorted({container.node for container in attached})),
         guarded=tuple(volumes),
         volumes=volumes,
+        guarded_by_services=by_services,
         idle_with_data=tuple(each.id for each in rolling if each.replicas == 0 and stores_at_risk(each, snapshot)),
         old=old,
         new=new,
@@ -96,7 +100,7 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     warnings += _member_warnings(state, services, snapshot)
     warnings += await users.downtime_warnings(stopping, inspector)
     warnings += await missing_health_checks(_staying_up(rolling, snapshot), inspector)
-    return await with_unguarded(Compiled(request, tuple(calls), tuple(warnings), procedure=state), volumes, inspector)
+    return await with_unguarded(Compiled(request, tuple(calls), tuple(warnings), procedure=state), unguarded, inspector)
 
 
 def _overlay_named(name: str, snapshot: Snapshot) -> Network:
@@ -298,6 +302,9 @@ def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot
         yield f"The address of {listing(names)} may change. If it was set with --ip, add --keep-addresses."
     if overlapping := [service.name for service in services if would_overlap(service, snapshot)]:
         yield f"A deploy meanwhile would start a second task on the data of {listing(overlapping)}: it is start-first."
+    with_data = (user.name for user in state.stopping.services if user.homes and user.stack)
+    if stopping := [name for name in with_data if name not in overlapping]:
+        yield f"Pause your deploys: one could start a second task on the data of {listing(stopping)} while it stops."
     if routed := [service.name for service in services if state.name in service.labels.values()]:
         yield f"A label of {listing(routed)} names {state.name}: a proxy that reads it may not find it meanwhile."
 
@@ -398,9 +405,18 @@ def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | Non
         facts.append(("Compose", entry))
     if state.has_members:
         facts.append(("temporary", f"{state.temporary.name}, {listing(state.temporary.subnets)}"))
-        facts += users.downtime_facts(state.stopping, snapshot)
+        facts += users.downtime_facts(state.stopping, snapshot, with_guards=False)
+        facts += _guard_facts(state)
         facts.append(("on error", "the old network is restored, also if a trace fails"))
     return PlanSummary(title, (how,), action="Update", facts=tuple(facts), rows=state.rows)
+
+
+def _guard_facts(state: RecreateState) -> Iterator[tuple[str, str]]:
+    by_services: dict[str, list[str]] = {}
+    for volume in state.guarded_by_services:
+        by_services.setdefault(volume.node, []).append(volume.name)
+    if kinds := guard_kinds(state.volumes, by_services):
+        yield "guards", f"against a prune meanwhile: {kinds}"
 
 
 def undo(request: NetworkUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -12,16 +12,16 @@ from backends.change.maintenance import steps
 from backends.change.network.compile import new_network
 from backends.change.overrides.interference import started_elsewhere
 from backends.change.overrides.override import holder
-from backends.change.recreate import tracing, wording
+from backends.change.recreate import guards, tracing, wording
 from backends.change.recreate.attachments import is_on
-from backends.change.recreate.crossing import Crossing, is_paused_by_others
+from backends.change.recreate.crossing import Crossing, NetworkRemoved, is_paused_by_others
 from backends.change.recreate.settings import NetworkSettings
 from backends.change.recreate.state import RecreateRun, RecreateState
 from backends.change.run.executor import Step
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureSteps
 from backends.change.steps import ApiCall, inspect, segment
-from backends.change.transfer import downtime
+from backends.change.transfer import downtime, old_tasks
 from backends.change.transfer.users import DataUsers, placed
 from backends.model import Kind, Network
 from backends.model.spec import nested
@@ -31,7 +31,7 @@ from backends.util.wording import listing
 
 #: Seconds for Swarm to give a network its subnet, and to let go of one that its last member has left.
 _TIMEOUT = 30.0
-#: How often the network is replaced while a deploy keeps creating it, or returning services to it.
+#: How often the network is replaced while others keep creating it, removing it, or returning services to it.
 _ATTEMPTS = 3
 
 
@@ -40,6 +40,7 @@ def procedure(state: RecreateState) -> ProcedureSteps[RecreateState]:
     sentences: list[str] = []
     return [
         Step("tracing the old network", _note_known_fault, is_done=state.has_begun),
+        Step("starting the guard services", guards.place, is_done=state.committed, undo=guards.remove),
         Step("moving to the temporary network, and recreating the original", _install_new, undo=_undo),
         Step("moving back", _move_back),
         Step("waiting for the services that were failing", _await_failing, is_done=state.committed),
@@ -58,16 +59,19 @@ async def _note_known_fault(run: RecreateRun) -> None:
 
 
 async def _notice_strays(run: RecreateRun) -> None:
-    """A deploy after a kill may have started a service elsewhere. It stays there, with its new writes."""
+    """A deploy after a kill may have started a service elsewhere. It stays there, with its new writes.
+
+    That deploy may also have started it beside the task that was stopping.
+    """
     users = []
     strays = list(run.state.strays)
     for user in run.state.stopping.services:
         tasks = await run.tasks(user.id)
         sentences = started_elsewhere(user.name, tasks, user.homes, run.cluster.snapshot) if user.homes else []
-        strays += sentences
+        strays += [*sentences, *await old_tasks.second_writers(run, user)]
         users.append(replace(user, homes=tuple(task.node_id for task in placed(tasks))) if sentences else user)
     run.try_save(stopping=DataUsers(tuple(users)), strays=tuple(strays))
-    run.failures += [sentence for sentence in strays if sentence not in run.failures]
+    run.failures += [sentence for sentence in dict.fromkeys(strays) if sentence not in run.failures]
 
 
 async def _install_new(run: RecreateRun) -> None:
@@ -117,6 +121,7 @@ async def _check(sentences: list[str], run: RecreateRun) -> None:
 
 async def _conclude(sentences: list[str], run: RecreateRun) -> str:
     await downtime.release(run, run.state.stopping.services)
+    await guards.remove(run)
     await _remove_temporary(run)
     return " ".join((wording.updated(run.state), *sentences, wording.compose_advice(run.state))).strip()
 
@@ -127,12 +132,21 @@ async def _undo(run: RecreateRun) -> str:
         return "Nothing was changed."
     if run.resumed:
         await _notice_strays(run)
-    await _install(run, state.old, is_undo=True)
-    await Crossing(run, await _temporary(run), await _require(run, state.name), is_undo=True).carry_out()
+    for _ in range(_ATTEMPTS - 1):
+        with contextlib.suppress(NetworkRemoved):  # the services may be down, so it does not give up at once
+            await _return_to_old(run)
+            break
+    else:
+        await _return_to_old(run)
     held = [user for user in run.state.stopping.services if holder(await run.spec(user.id))]
     await downtime.start_in_order(run, DataUsers(tuple(held)), state.depends_on)
     await _remove_temporary(run)
     return f"{state.name} has its old settings."
+
+
+async def _return_to_old(run: RecreateRun) -> None:
+    await _install(run, run.state.old, is_undo=True)
+    await Crossing(run, await _temporary(run), await _require(run, run.state.name), is_undo=True).carry_out()
 
 
 async def _install(run: RecreateRun, settings: NetworkSettings, *, is_undo: bool) -> None:
@@ -200,7 +214,7 @@ async def _find(run: RecreateRun, name: str) -> Network | None:
 async def _require(run: RecreateRun, name: str) -> Network:
     network = await _find(run, name)
     if network is None:
-        raise BackendError(f"Someone has removed the network {name}, as a prune does.")
+        raise NetworkRemoved(name)
     return network
 
 

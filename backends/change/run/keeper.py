@@ -20,6 +20,7 @@ from backends.change.overrides.interference import (
     overlaps,
     overwrite_warning,
     reimposed,
+    second_writers,
 )
 from backends.change.overrides.one_writer import single_writer
 from backends.change.overrides.override import OverrideKind, extra_of, has_override, holder, override_of, without
@@ -77,7 +78,7 @@ class OverrideKeeper:
         """IDs of the services that may have been updated."""
         self.superseded: dict[str, Spec] = {}
         """By service ID, the first kept spec that someone else's update has replaced."""
-        self.tasks_maybe_deleted_at: dict[str, float] = {}
+        self.updated_by_others_at: dict[str, float] = {}
         """By service ID, when a held service was last found to have had an update that this run did not send."""
         self._previous: dict[str, Spec | None] = {}
         """By service ID, the previous spec that Swarm has unless there was such an update."""
@@ -152,6 +153,13 @@ class OverrideKeeper:
             for id in tuple(self._kept):
                 with contextlib.suppress(BackendError):
                     await self.read(id)
+                    if id in self.updated_by_others_at:
+                        await self._look_for_second_writers(id)
+
+    async def _look_for_second_writers(self, id: str) -> None:
+        tasks = await self._tasks(id)
+        if (ours := self._kept.get(id)) and (harm_done := second_writers(ours, tasks, self._cluster.snapshot)):
+            self._fail(harm_done)
 
     async def _inspect(self, id: str) -> Spec:
         return await inspect(self._cluster.engine, "services", id) or {}
@@ -173,7 +181,7 @@ class OverrideKeeper:
         previous = current.get("PreviousSpec")
         is_held = bool(holder(self._kept.get(id) or current.get("Spec")))
         if is_held and previous != self._previous.get(id):
-            self.tasks_maybe_deleted_at[id] = self._clock.monotonic()
+            self.updated_by_others_at[id] = self._clock.monotonic()
         self._previous[id] = previous
 
     async def _write(self, current: Spec, spec: Spec) -> None:

@@ -8,10 +8,10 @@ from __future__ import annotations
 import contextlib
 import math
 
+from backends.change.overrides.interference import second_writer_text
 from backends.change.run.procedure import ProcedureRun
-from backends.change.steps import filters, query
 from backends.change.transfer.users import ServiceUser
-from backends.model import Kind, Node
+from backends.model import Container, Kind, Node
 from backends.util.errors import BackendError
 from backends.util.wording import duration, listing
 
@@ -41,6 +41,17 @@ async def wait_until_ended(run: ProcedureRun, user: ServiceUser) -> None:
         await _wait_for_containers(run, user, node_id)
 
 
+async def second_writers(run: ProcedureRun, user: ServiceUser) -> list[str]:
+    """Returns a sentence for each home with two containers for one slot, as a deploy after a kill can leave them."""
+    sentences = []
+    for node_id in sorted(set(user.homes)):
+        names = await _running_containers(run, user, node_id) or []
+        slots = {name.rpartition(".")[0] for name in names}
+        if len(slots) < len(names):
+            sentences.append(second_writer_text(user.name, run.cluster.snapshot.node_name(node_id)))
+    return sentences
+
+
 async def _nodes_to_start_on(run: ProcedureRun, user: ServiceUser) -> set[str]:
     """A global service has no homes, and starts on every node that is up."""
     if user.replicas is not None:
@@ -66,16 +77,16 @@ async def _wait_for_containers(run: ProcedureRun, user: ServiceUser, node_id: st
 async def _running_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> list[str] | None:
     """Returns the names of a service's containers on a node; ``None`` if the node cannot be asked."""
     if node_id in run.cluster.snapshot.connected_nodes:
-        path = f"/containers/json{query(filters=filters(label=[f'com.docker.swarm.service.id={user.id}']))}"
+        filters = {"label": [f"com.docker.swarm.service.id={user.id}"], "status": ["running", "paused"]}
         with contextlib.suppress(BackendError):
-            rows = await (await run.cluster.engine_at(node_id)).call("GET", path)
-            return [row["Names"][0].removeprefix("/") for row in rows]
+            listed = await (await run.cluster.engine_at(node_id)).list(Kind.CONTAINER, filters)
+            return [container.name for container in listed if isinstance(container, Container)]
     return None
 
 
 async def _outlast_grace_period(run: ProcedureRun, user: ServiceUser) -> None:
     await run.service(user.id)  # the keeper notices someone else's update when it reads the service
-    deleted_at = run.overrides.tasks_maybe_deleted_at.get(user.id, -math.inf)
+    deleted_at = run.overrides.updated_by_others_at.get(user.id, -math.inf)
     left = deleted_at + user.grace + _KILL_MARGIN - run.clock.monotonic()
     if left > 0:
         run.progress(f"waiting {duration(left)}, since the old container of {user.name} may still be stopping")

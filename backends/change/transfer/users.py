@@ -285,12 +285,15 @@ def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
     return tuple({*volumes_in_use(tasks, snapshot), *volume_nodes})
 
 
-def downtime_facts(users: DataUsers, snapshot: Snapshot, moving: Collection[str] = ()) -> Iterator[tuple[str, str]]:
+def downtime_facts(
+    users: DataUsers, snapshot: Snapshot, moving: Collection[str] = (), *, with_guards: bool = True
+) -> Iterator[tuple[str, str]]:
     """Yields a plan's rows on what else the stop of the users entails. The ``moving`` ones, by name, get a pin."""
     stopping = [user for user in users.services if user.replicas != 0]
     yield from log_facts([user.name for user in stopping if user.replicas])
-    tasks = (task for user in stopping for task in relations(snapshot).tasks_of(user.id))
-    yield from guard_facts(volumes_in_use(tasks, snapshot))
+    if with_guards:
+        tasks = (task for user in stopping for task in relations(snapshot).tasks_of(user.id))
+        yield from guard_facts(volumes_in_use(tasks, snapshot))
     homes = {user.id: user.homes for user in stopping if user.name not in moving}
     staying = (service for service in snapshot.services.values() if service.id in homes)
     nodes = snapshot.nodes.values()

@@ -78,10 +78,14 @@ async def _set_labels(manager: Engine, service: dict[str, Any], labels: dict[str
         await manager.call("POST", path, params={"version": version}, body={**service["Spec"], "Labels": labels})
 
 
+def _stack_label(stack: str) -> dict[str, str]:
+    return {STACK_LABEL: stack} if stack else {}
+
+
 def _config_spec(stack: str, architecture: str) -> dict[str, Any]:
     return {
         "Name": guard_name(stack, architecture),
-        "Labels": {GUARD_SERVICE_LABEL: "", STACK_LABEL: stack},
+        "Labels": {GUARD_SERVICE_LABEL: "", **_stack_label(stack)},
         "Data": base64.b64encode(entry.idle_executable(architecture)).decode(),
     }
 
@@ -107,7 +111,7 @@ def _service_spec(owner: Service, node_id: str, volume: str, config_id: str, con
     }
     return {
         "Name": guard_name(owner.id, node_id, volume),
-        "Labels": {GUARD_SERVICE_LABEL: owner.id, GUARD_NODE_LABEL: node_id, STACK_LABEL: owner.stack},
+        "Labels": {GUARD_SERVICE_LABEL: owner.id, GUARD_NODE_LABEL: node_id, **_stack_label(owner.stack)},
         "Mode": {"Replicated": {"Replicas": 1}},
         "TaskTemplate": {
             "ContainerSpec": container,

@@ -1,5 +1,6 @@
 """``update-network`` on a simulated swarm: what it keeps, what it refuses, and what others may do meanwhile."""
 
+import asyncio
 import copy
 from itertools import combinations, count
 from unittest.mock import AsyncMock, Mock
@@ -140,7 +141,7 @@ async def test_a_database_never_runs_twice_and_is_guarded(swarm, trace, flags):
     prepared = await swarm.plan(UPDATE)
     await swarm.do(prepared)
     assert (max(writers), swarm.nodes()) == (1, [HOME])
-    assert "tables against a prune" in dict(prepared.plan.facts)["guards"]
+    assert dict(prepared.plan.facts)["guards"] == "against a prune meanwhile: tables with an idle container"
 
 
 async def test_a_database_is_not_updated_again_while_its_old_task_is_stopping(swarm, shop):
@@ -420,6 +421,48 @@ async def test_a_prune_of_the_new_temporary_network_is_named(swarm, shop):
     swarm.when(lambda: network(swarm, TEMPORARY), lambda: swarm.world.networks.pop(network(swarm, TEMPORARY)["Id"]))
     assert f"Someone has removed the network {TEMPORARY}" in (await swarm.run(UPDATE)).text
     assert_settled(swarm, shop, None)
+
+
+async def test_a_prune_during_an_undo_does_not_leave_the_services_down(swarm, trace):
+    def prune():
+        swarm.world.networks.pop(network(swarm)["Id"])
+
+    await docker(swarm, "network create -d overlay --subnet 10.9.0.0/24 back")
+    await swarm.create_db("--network back")
+    await swarm.kill(UPDATE, "removing back")
+    swarm.world.networks.pop(network(swarm)["Id"])
+    swarm.when("stopping db", prune)
+    assert (await swarm.recover(undo=True)).ok
+    assert (swarm.nodes(), specs(swarm)["db"]["TaskTemplate"]["Networks"]) == ([HOME], [{"Target": "back"}])
+
+
+async def test_a_deploy_that_runs_two_databases_is_reported(swarm, shop, monkeypatch):
+    def start_first(spec):
+        spec["UpdateConfig"]["Order"] = "start-first"
+        spec["TaskTemplate"]["Placement"] = {"Constraints": [f"node.hostname=={HOME}"]}
+        spec["TaskTemplate"]["ForceUpdate"] = 1
+
+    async def vacate(run, network, **_):
+        await vacate_really(run, network, is_undo=False)
+        swarm.keep_running()
+        swarm.edit("db", start_first)
+        await asyncio.wait_for(run.interfered.wait(), 20)
+
+    vacate_really = procedure._vacate
+    monkeypatch.setattr(procedure, "_vacate", vacate)
+    await swarm.kill(UPDATE, "undoing")
+    assert f"After someone's update, two tasks of db ran on {HOME} with the same files: check its data." in swarm.steps
+
+
+async def test_a_recovery_reports_the_second_database_of_a_deploy_after_the_kill(swarm, shop):
+    await docker(swarm, f"service update -d --constraint-add node.hostname=={HOME} db")
+    deployed = copy.deepcopy(swarm.spec())
+    swarm.keep_running()
+    await swarm.kill(UPDATE, lambda: swarm.replicas() == 0)
+    delete_stopping_task(swarm)
+    swarm.edit("db", lambda spec: spec.update(deployed))
+    swarm.when("undoing", swarm.expire_waits)
+    assert f"two tasks of db ran on {HOME}" in (await swarm.recover(undo=False)).text
 
 
 async def test_nothing_moves_to_a_network_that_got_no_subnet(swarm, shop, monkeypatch):

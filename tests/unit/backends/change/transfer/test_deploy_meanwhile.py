@@ -75,14 +75,17 @@ async def test_a_service_that_is_scaled_up_while_its_data_is_replaced_fails_the_
     await swarm.assert_on(SOURCE)
 
 
-async def test_a_deploy_that_does_no_harm_is_a_warning(swarm, tmp_path):
+@pytest.mark.parametrize(("is_freed", "words"), [(True, "placement was set back"), (False, "may have restarted it")])
+async def test_a_deploy_that_does_no_harm_is_a_warning(swarm, tmp_path, is_freed, words):
     file = spec_of(swarm)
+    if is_freed:
+        file["TaskTemplate"]["Placement"]["Constraints"] = []
 
     with after(once(lambda: deploy(swarm, file)), (ProcedureRun, "wait")):
         result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
 
     assert result.ok, result.text
-    assert "placement was set back" in result.outcome.warnings[0]
+    assert words in result.outcome.warnings[0]
     await swarm.assert_on(SOURCE)
 
 
