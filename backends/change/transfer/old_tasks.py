@@ -9,6 +9,7 @@ import contextlib
 import math
 
 from backends.change.overrides.interference import second_writer_text
+from backends.change.predict.inspector import engine_in_time
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.users import ServiceUser
 from backends.model import Container, Kind, Node
@@ -36,6 +37,8 @@ async def wait_until_ended(run: ProcedureRun, user: ServiceUser) -> None:
             raise StillRunning("its old task has not stopped.")
         if late > _KILL_MARGIN and nodes.isdisjoint(await _nodes_to_start_on(run, user)):
             break
+        if run.resumed:  # a task of a deploy may have started only now
+            run.failures += [text for text in await second_writers(run, user) if text not in run.failures]
         await run.clock.sleep(_POLL)
     for node_id in sorted(set(user.homes)):
         await _wait_for_containers(run, user, node_id)
@@ -75,11 +78,14 @@ async def _wait_for_containers(run: ProcedureRun, user: ServiceUser, node_id: st
 
 
 async def _running_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> list[str] | None:
-    """Returns the names of a service's containers on a node; ``None`` if the node cannot be asked."""
-    if node_id in run.cluster.snapshot.connected_nodes:
+    """Returns the names of a service's containers on a node; ``None`` if the node cannot be asked.
+
+    It connects only to a node that the plan has reached.
+    """
+    if node_id in {*run.cluster.snapshot.connected_nodes, *run.state.nodes, *run.state.guarded}:
         filters = {"label": [f"com.docker.swarm.service.id={user.id}"], "status": ["running", "paused"]}
-        with contextlib.suppress(BackendError):
-            listed = await (await run.cluster.engine_at(node_id)).list(Kind.CONTAINER, filters)
+        with contextlib.suppress(BackendError, TimeoutError):
+            listed = await (await engine_in_time(run.cluster, node_id)).list(Kind.CONTAINER, filters)
             return [container.name for container in listed if isinstance(container, Container)]
     return None
 

@@ -454,7 +454,8 @@ async def test_a_deploy_that_runs_two_databases_is_reported(swarm, shop, monkeyp
     assert f"After someone's update, two tasks of db ran on {HOME} with the same files: check its data." in swarm.steps
 
 
-async def test_a_recovery_reports_the_second_database_of_a_deploy_after_the_kill(swarm, shop):
+async def test_a_recovery_reports_the_second_database_of_a_deploy_after_the_kill(swarm, shop, monkeypatch):
+    monkeypatch.setattr(Snapshot, "connected_nodes", set())  # as in a new process
     await docker(swarm, f"service update -d --constraint-add node.hostname=={HOME} db")
     deployed = copy.deepcopy(swarm.spec())
     swarm.keep_running()

@@ -272,7 +272,7 @@ async def test_a_failing_service_is_kept_on_all_nodes_with_its_data(swarm):
 async def test_an_old_task_on_other_data_delays_the_start_only_briefly(monkeypatch):
     monkeypatch.setattr(old_tasks, "_running_containers", AsyncMock(return_value=[]))
     old = Task(id="t", service_id="s", slot=1, node_id="elsewhere", state="running", desired_state="shutdown")
-    run = Mock(tasks=AsyncMock(return_value=[old]), clock=NoWait())
+    run = Mock(tasks=AsyncMock(return_value=[old]), clock=NoWait(), resumed=False)
     started = run.clock.now
     await old_tasks.wait_until_ended(run, ServiceUser(id="s", name="db", replicas=1, homes=("home",), grace=10))
     assert 10 < run.clock.now - started < 20
