@@ -23,7 +23,7 @@ def planned(stopping: DataUsers, unreachable: NodeVolumes, snapshot: Snapshot) -
         node = snapshot.nodes.get(node_id)
         users = [user for user in stopping.services if node_id in user.homes]
         is_any_free = any(can_leave_data(snapshot.services[user.id], snapshot) for user in users)
-        if node is not None and guard_service.can_run(node) and not is_any_free:
+        if node is not None and users and guard_service.can_run(node) and not is_any_free:
             for volume in volumes:
                 yield GuardedVolume(service=_owner(volume, users, snapshot).id, node=node_id, name=volume)
 

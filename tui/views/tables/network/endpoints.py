@@ -66,12 +66,9 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
         return ((("This node only: the other nodes' endpoints are known to the managers.", "faint"),),)
     # A node that does not use the network has nothing to report.
     using = {task.node_id for task in relations(snapshot).tasks_in(network.id) if task.state == "running"}
-    awaited = (snapshot.connected_nodes if network.ingress else using) - {end.node_id for end in network.endpoints}
-    where = (
-        f"{len(snapshot.connected_nodes - awaited)} of {len(snapshot.nodes)} nodes"
-        if snapshot.links
-        else "this node only"
-    )
+    connected = snapshot.connected_nodes
+    awaited = (connected if network.ingress else using) - {end.node_id for end in network.endpoints}
+    where = f"{len(connected - awaited)} of {len(snapshot.nodes)} nodes" if snapshot.links else "this node only"
     text = f"Tasks: all nodes. Load balancers and standalone containers: {where}."
     return (((text, "faint"),),)
 
