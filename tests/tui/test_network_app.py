@@ -162,7 +162,7 @@ async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> N
         await s.see("Connect registry-cache to a network", "myoverlaynetwork  overlay", "not attachable")
         # WHEN one is taken, an alias typed, and the address left to choose
         await s.press("down", "tab")
-        await s.see("Resulting interfaces", "Can reach", "mysql and webapp1")
+        await s.see("Resulting interfaces", "automatic       myoverlaynetwork", "Can reach", "mysql and webapp1")
         await s.press("tab")
         await s.type("cache")
         await s.see("✓ free", "Reachable from", "as cache")

@@ -177,7 +177,7 @@ def choices(network: Network, snapshot: Snapshot, typed: str, version: int = 4) 
     offered = [AddressChoice(a, unused if number else first) for number, a in enumerate(next_free)]
     offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
     if far and far.startswith(typed) and all(c.address != far for c in offered):
-        offered.append(AddressChoice(far, f"{unused}, unlikely to be auto-assigned"))
+        offered.append(AddressChoice(far, f"{unused}, rarely auto-assigned"))
     held = holders_of_addresses(network, snapshot)
     taken = sorted(
         (a for a in held if a.startswith(typed) and ("." in a) == (version == 4)),

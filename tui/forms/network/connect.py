@@ -8,7 +8,7 @@ from dataclasses import replace
 from backends.change.candidates import Candidate
 from backends.change.cli.flags import Section
 from backends.change.names import find_container, find_network
-from backends.change.network.addresses import describe_capacity, free_addresses
+from backends.change.network.addresses import describe_capacity, free_addresses, has_unknown_holders
 from backends.change.network.paths import gateway_network
 from backends.change.network.requests import NetworkConnect
 from backends.change.network.users import seen_from
@@ -163,7 +163,8 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
         return wrapped("Choose a network and a container to see the result.", cells)
-    ip = view.text("ip") or next(iter(free_addresses(network, view.snapshot, 4, 1)), "")
+    likely = () if has_unknown_holders(network, view.snapshot) else free_addresses(network, view.snapshot, 4, 1)
+    ip = view.text("ip") or next(iter(likely), "")
     return effect_rows(
         container,
         network,

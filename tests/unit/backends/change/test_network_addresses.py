@@ -86,7 +86,7 @@ def test_address_choices_are_filtered_by_prefix() -> None:
     assert offered("10.0.1.") == [
         ("10.0.1.7", "next free"),
         ("10.0.1.8", "free"),
-        ("10.0.1.200", "free, unlikely to be auto-assigned"),
+        ("10.0.1.200", "free, rarely auto-assigned"),
         ("10.0.1.6", "reserved for printer"),
     ]
     assert offered("10.0.1.3")[-1] == ("10.0.1.3", "web.1 on mgr")
@@ -108,7 +108,7 @@ FAR_TASK = task("t-web2", "s-web", 2, "w1", networks=(TaskAttachment(network_id=
 def test_the_first_gaps_are_not_offered_while_a_holder_may_be_unknown(gap) -> None:
     snapshot = replace(_full(), **gap)
     offered = [(c.address, c.description) for c in choices(snapshot.networks["n-app"], snapshot, "") if c.free]
-    assert offered == [("10.0.1.200", "probably free, unlikely to be auto-assigned")]
+    assert offered == [("10.0.1.200", "probably free, rarely auto-assigned")]
     assert _findings("connect --ip 10.0.1.3 app lone", snapshot)[0][3] == "try 10.0.1.200"
 
 

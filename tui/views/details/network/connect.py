@@ -37,8 +37,9 @@ def effect_rows(
     """
     rows: list[Line] = [(("Resulting interfaces", "strong bold"),)]
     rows += [line(f"{a.ipv4 or a.ipv6 or '-':<15} ", (a.network, "muted")) for a in container.networks]
-    new = address or "next free address"
-    rows.append(line((f"{new:<15} ", "strong bold"), network.name, ("" if address_certain else "  likely", "faint")))
+    new = address or "automatic"
+    doubt = "  likely" if address and not address_certain else ""
+    rows.append(line((f"{new:<15} ", "strong bold"), network.name, (doubt, "faint")))
     name, unchanged = gateway_network(container, network, priority, snapshot)
     if name:
         rows.append(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")))

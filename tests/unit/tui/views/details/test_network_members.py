@@ -89,7 +89,7 @@ def test_a_worker_calls_no_address_free() -> None:
     app = snapshot.networks["n-app"]
     assert describe_capacity(app, snapshot) == ""
     offered = [(choice.address, choice.description) for choice in choices(app, snapshot, "") if choice.free]
-    assert offered == [("10.0.1.200", "not used on this node, unlikely to be auto-assigned")]
+    assert offered == [("10.0.1.200", "not used on this node, rarely auto-assigned")]
 
 
 def test_a_worker_does_not_deny_what_it_cannot_see() -> None:
