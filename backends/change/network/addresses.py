@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from backends.change.network.subnets import Subnet, read, read_address
-from backends.model import Endpoint, Network, Snapshot
+from backends.model import Endpoint, Kind, Network, Snapshot
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 
@@ -82,10 +82,11 @@ def has_unknown_holders(network: Network, snapshot: Snapshot) -> bool:
         return True
     if network.driver != "overlay":
         return False
-    ready = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
+    ready = (id for id, node in snapshot.nodes.items() if node.state == "ready")
+    has_containers = all((Kind.CONTAINER, id) in snapshot.listed_on for id in ready)
     using = {task.node_id for task in index.tasks_in(network.id) if task.node_id and not task.is_over}
     reported = {endpoint.node_id for endpoint in network.endpoints if _is_balancer(endpoint)}
-    return not (index.knows_tasks_in(network) and ready <= snapshot.connected_nodes and using <= reported)
+    return not (index.knows_tasks_in(network) and has_containers and using <= reported)
 
 
 def _first(text: str) -> str:

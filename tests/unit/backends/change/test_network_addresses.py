@@ -25,8 +25,7 @@ from backends.model import (
     Endpoint,
     Ipam,
     IpamConfig,
-    Link,
-    LinkState,
+    Kind,
     Snapshot,
     TaskAttachment,
 )
@@ -53,8 +52,8 @@ def _full() -> Snapshot:
         task("t-web1", "s-web", 1, "mgr", networks=(TaskAttachment(network_id="n-app", addresses=("10.0.1.3/24",)),))
     )
     networks = MappingProxyType({**snapshot.networks, "n-app": app})
-    links = dict.fromkeys(snapshot.nodes, Link(endpoint="", state=LinkState.LIVE))
-    return replace(snapshot, networks=networks, containers=by_id(container, lone), tasks=tasks, links=links)
+    listed_on = {(Kind.CONTAINER, id): 1.0 for id in snapshot.nodes}
+    return replace(snapshot, networks=networks, containers=by_id(container, lone), tasks=tasks, listed_on=listed_on)
 
 
 def test_used_addresses_have_their_holders() -> None:
@@ -101,7 +100,7 @@ FAR_TASK = task("t-web2", "s-web", 2, "w1", networks=(TaskAttachment(network_id=
     "gap",
     [
         pytest.param({"tasks": by_id(*_full().tasks.values(), FAR_TASK)}, id="a node has not reported its balancer"),
-        pytest.param({"links": {}}, id="a node is not connected"),
+        pytest.param({"listed_on": {}}, id="a node has not listed its containers"),
         pytest.param({"listed": {}, "tasks_of": {}}, id="the tasks are not loaded"),
     ],
 )
