@@ -423,6 +423,11 @@ async def test_a_prune_of_the_new_temporary_network_is_named(swarm, shop):
     assert_settled(swarm, shop, None)
 
 
+def test_an_undo_does_not_number_its_rolling_updates():
+    crossings = (crossing.Crossing(Mock(state=Mock(is_full=False)), Mock(), Mock(), undo) for undo in (False, True))
+    assert [each._round(is_leaving=True) for each in crossings] == ["rolling update 2 of 4: ", ""]
+
+
 async def test_a_prune_during_an_undo_does_not_leave_the_services_down(swarm, trace):
     def prune():
         swarm.world.networks.pop(network(swarm)["Id"])
