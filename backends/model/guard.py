@@ -38,7 +38,8 @@ class GuardService(Value, frozen=True, kw_only=True):
 
     @property
     def purpose(self) -> str:
-        return f"{self.name} is an idle service that guards the volume {self.volume} of {self.stack} against a prune."
+        volume = f"{self.volume} of {self.stack}" if self.stack else self.volume
+        return f"{self.name} is an idle service that guards the volume {volume} against a prune."
 
 
 def is_guard(name: str, labels: Mapping[str, object]) -> bool:

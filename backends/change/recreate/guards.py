@@ -49,7 +49,7 @@ async def place(run: RecreateRun) -> None:
         node = snapshot.nodes.get(volume.node)
         if owner is not None and node is not None:
             try:
-                await guard_service.place(run.cluster.engine, owner, node, volume.name, last_used=None)
+                await guard_service.place(run.cluster.engine, owner, node, volume.name, last_used=None, in_stack=False)
             except BackendError as error:
                 run.warn(unguarded_warning([volume.name], node.name, str(error)))
 

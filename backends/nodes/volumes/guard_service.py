@@ -36,15 +36,18 @@ def can_run(node: Node) -> bool:
     return node_problem(node) is None
 
 
-async def place(manager: Engine, owner: Service, node: Node, volume: str, last_used: float | None) -> None:
+async def place(
+    manager: Engine, owner: Service, node: Node, volume: str, last_used: float | None, *, in_stack: bool = True
+) -> None:
     """Starts the guard of one of a service's volumes, unless it runs already. Raises ``BackendError``.
 
     A guard whose task fails is removed. One that is only slow is kept. ``last_used`` is ``None`` for a volume that
-    is still in use.
+    is still in use. Without ``in_stack``, neither ``docker stack rm`` nor a deploy with ``--prune`` removes it.
     """
-    config = _config_spec(owner.stack, node.architecture)
+    stack = owner.stack if in_stack else ""
+    config = _config_spec(stack, node.architecture)
     config_id = await _create(manager, "configs", config)
-    spec = _service_spec(owner, node.id, volume, config_id, config["Name"])
+    spec = _service_spec(owner, stack, node.id, volume, config_id, config["Name"])
     if last_used is not None:
         spec["Labels"][GUARD_USED_LABEL] = str(int(last_used))
     try:
@@ -90,7 +93,9 @@ def _config_spec(stack: str, architecture: str) -> dict[str, Any]:
     }
 
 
-def _service_spec(owner: Service, node_id: str, volume: str, config_id: str, config_name: str) -> dict[str, Any]:
+def _service_spec(
+    owner: Service, stack: str, node_id: str, volume: str, config_id: str, config_name: str
+) -> dict[str, Any]:
     # Naming the driver makes the node refuse a plugin's volume, which the guard could keep attached to this node.
     options: Json = {"NoCopy": True, "DriverConfig": {"Name": "local"}}
     program: Json = {"Name": _PROGRAM, "UID": "0", "GID": "0", "Mode": 0o555}
@@ -111,7 +116,7 @@ def _service_spec(owner: Service, node_id: str, volume: str, config_id: str, con
     }
     return {
         "Name": guard_name(owner.id, node_id, volume),
-        "Labels": {GUARD_SERVICE_LABEL: owner.id, GUARD_NODE_LABEL: node_id, **_stack_label(owner.stack)},
+        "Labels": {GUARD_SERVICE_LABEL: owner.id, GUARD_NODE_LABEL: node_id, **_stack_label(stack)},
         "Mode": {"Replicated": {"Replicas": 1}},
         "TaskTemplate": {
             "ContainerSpec": container,

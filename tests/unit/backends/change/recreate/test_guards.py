@@ -2,7 +2,7 @@
 
 import pytest
 
-from backends.model import STOPPED_LABEL
+from backends.model import STACK_LABEL, STOPPED_LABEL
 from tests.unit.backends.change import test_guard_services
 from tests.unit.backends.change.recreate import test_update
 from tests.unit.backends.change.recreate.test_update import UPDATE, docker
@@ -35,6 +35,12 @@ async def test_a_guard_service_keeps_the_volume_in_use_until_the_end(swarm, endi
     assert result.ok == (ending != "cancelled"), result.text
     assert {tuple(volumes) for volumes in guarded} == {("tables",)}
     assert (own(swarm), own(swarm, "config"), result.outcome.warnings) == ([], [], ())
+
+
+async def test_the_guard_is_not_in_the_stack_where_a_deploy_would_prune_it(swarm):
+    await swarm.kill(UPDATE, "creating back")
+    guards = [*own(swarm), *own(swarm, "config")]
+    assert [STACK_LABEL in each["Spec"]["Labels"] for each in guards] == [False, False]
 
 
 async def test_the_plan_names_the_guard_service_and_the_risk_of_a_deploy(swarm):
