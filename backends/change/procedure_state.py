@@ -9,6 +9,15 @@ import msgspec
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class GuardedVolume:
+    """A volume that a guard service keeps in use. ``service`` and ``node`` are IDs."""
+
+    service: str
+    node: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ProcedureState:
     """What a procedure needs in order to run, finish or undo. It is stored as JSON, so it holds no secret or spec."""
 
@@ -28,6 +37,8 @@ class ProcedureState:
     """IDs of the nodes whose engines it may restart, by a reboot or by the user's command."""
     guarded: tuple[str, ...] = ()
     """IDs of the nodes on which it may place guard containers."""
+    guarded_by_services: tuple[GuardedVolume, ...] = ()
+    """The volumes on nodes that it cannot reach."""
     is_undoing: bool = False
     """True once an undo has begun, after which the steps that were done may no longer be."""
     resumed: bool = False

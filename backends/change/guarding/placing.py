@@ -9,8 +9,9 @@ from typing import Any
 
 from backends.change.guarding.planning import NodeVolumes, unguarded_warning
 from backends.change.predict.inspector import engine_in_time
+from backends.change.procedure_state import GuardedVolume
 from backends.model import Kind, Node, Service
-from backends.model.guard import GUARD_LABEL, GuardService
+from backends.model.guard import GUARD_LABEL, GUARD_SERVICE_LABEL, GuardService, as_guard, is_guard
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes import guard, guard_service
 from backends.state.constraints import matching_nodes, without_stop
@@ -18,6 +19,7 @@ from backends.state.data.mounts import named_mounts
 from backends.state.data.stores import store
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 DRAIN = "drain"
 
@@ -49,16 +51,48 @@ async def place_for_stop(
     async def place_service(volume: str) -> str:
         copy = store(cluster.snapshot, volume).copy_on(node.id)
         last_used = copy.last_use.end if copy and copy.last_use else None
-        try:
-            await guard_service.place(cluster.engine, owner, node, volume, last_used)
-        except BackendError as error:
-            return unguarded_warning([volume], node.name, str(error))
-        return ""
+        return await _place_service(cluster, owner, node, volume, last_used, in_stack=True)
 
     warnings = [await _place_containers(cluster, owner.id, node.id, volumes)]
     if any(warnings) and may_use_services:
         warnings = await asyncio.gather(*map(place_service, sorted(volumes)))
     return [text for text in warnings if text]
+
+
+async def place_services(cluster: Cluster, volumes: Collection[GuardedVolume]) -> list[str]:
+    """Starts a procedure's guard services, outside the stacks, where no deploy prunes them. Returns warnings."""
+    nodes, services = await _nodes_and_services(cluster)
+    placing = (
+        _place_service(cluster, services[each.service], nodes[each.node], each.name, last_used=None, in_stack=False)
+        for each in volumes
+        if each.service in services and each.node in nodes
+    )
+    return [text for text in await asyncio.gather(*placing) if text]
+
+
+async def _place_service(
+    cluster: Cluster, owner: Service, node: Node, volume: str, last_used: float | None, *, in_stack: bool
+) -> str:
+    """Returns a warning if that failed."""
+    try:
+        await guard_service.place(cluster.engine, owner, node, volume, last_used, in_stack=in_stack)
+    except BackendError as error:
+        return unguarded_warning([volume], node.name, str(error))
+    return ""
+
+
+async def release_services(cluster: Cluster, volumes: Collection[GuardedVolume]) -> list[str]:
+    """Ends ``place_services``. A service that someone has stopped meanwhile keeps its guards. Returns warnings."""
+    try:
+        _, services = await _nodes_and_services(cluster)
+    except BackendError:
+        names = listing(sorted({each.name for each in volumes}))
+        listed = command_line("docker service ls --filter", f"label={GUARD_SERVICE_LABEL}")
+        return [f"An idle service may still keep {names} in use. {listed} lists it for removal."]
+    stopped = {service.id for service in services.values() if service.is_stopped}
+    owners = {each.service for each in volumes} - stopped
+    guards = (as_guard(service) for service in services.values() if is_guard(service.name, service.labels))
+    return await remove_services(cluster, (each for each in guards if each.owner in owners))
 
 
 async def release(cluster: Cluster, owner: str, node_ids: Iterable[str], only: str = "") -> list[str]:
@@ -112,15 +146,24 @@ async def _heirs(cluster: Cluster, node_id: str) -> dict[str, set[str]]:
     """Returns the owners of lasting guards on a node, with their volumes."""
     if not cluster.snapshot.is_manager:
         return {}
-    nodes, services = await asyncio.gather(cluster.engine.list(Kind.NODE), cluster.engine.list(Kind.SERVICE))
-    node = next((each for each in nodes if isinstance(each, Node) and each.id == node_id), None)
+    nodes, services = await _nodes_and_services(cluster)
+    node = nodes.get(node_id)
     if node is None:
         return {}
-    users = [each for each in services if isinstance(each, Service) and may_run_on(each, node)]
+    users = [each for each in services.values() if may_run_on(each, node)]
     heirs = {service.id: {*dict(named_mounts(service))} for service in users if service.is_stopped}
     if node.availability == "drain":
         heirs[DRAIN] = {name for service in users for name, _ in named_mounts(service)}
     return heirs
+
+
+async def _nodes_and_services(cluster: Cluster) -> tuple[dict[str, Node], dict[str, Service]]:
+    """Asks the manager, since the snapshot may be out of date."""
+    nodes, services = await asyncio.gather(cluster.engine.list(Kind.NODE), cluster.engine.list(Kind.SERVICE))
+    return (
+        {each.id: each for each in nodes if isinstance(each, Node)},
+        {each.id: each for each in services if isinstance(each, Service)},
+    )
 
 
 def may_run_on(service: Service, node: Node) -> bool:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from backends.change.predict.inspector import Inspector
+from backends.change.procedure_state import GuardedVolume
 from backends.change.service.pinning import constraints_of, pin_of
 from backends.change.service.stopping import is_stopped
 from backends.change.steps import Compiled
@@ -15,6 +16,7 @@ from backends.model.guard import GUARD_PREFIX
 from backends.model.spec import as_object, nested
 from backends.nodes.volumes import guard_service
 from backends.state.constraints import matching_nodes, without_stop
+from backends.state.data.advice import can_leave_data
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import store, stores_at_risk
 from backends.state.relations import relations
@@ -98,6 +100,24 @@ def nodes_for_services(compiled: Compiled, snapshot: Snapshot) -> set[str]:
         if any(node.id not in homes for node in allowed):
             node_ids -= homes
     return node_ids
+
+
+def for_guard_services(
+    volumes: NodeVolumes, homes: Mapping[str, Collection[str]], snapshot: Snapshot
+) -> Iterator[GuardedVolume]:
+    """Like ``nodes_for_services``, for a procedure. ``homes`` has the node IDs of each service that it stops, by ID."""
+    for node_id, names in volumes.items():
+        node = snapshot.nodes.get(node_id)
+        users = [snapshot.services[id] for id, node_ids in homes.items() if node_id in node_ids]
+        is_any_free = any(can_leave_data(user, snapshot) for user in users)
+        if node is not None and users and guard_service.can_run(node) and not is_any_free:
+            for name in names:
+                yield GuardedVolume(service=_owner(name, users, snapshot).id, node=node_id, name=name)
+
+
+def _owner(volume: str, users: Collection[Service], snapshot: Snapshot) -> Service:
+    """Prefers one that mounts the volume. Any would do, since the guard only needs an image that is on the node."""
+    return max(users, key=lambda user: any(data.name == volume for _, data in stores_at_risk(user, snapshot)))
 
 
 async def unreachable_nodes(node_ids: Collection[str], inspector: Inspector) -> list[str]:

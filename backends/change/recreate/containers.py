@@ -10,7 +10,7 @@ from backends.change.network.compile import new_endpoint
 from backends.change.recreate.state import MemberContainer, RecreateRun
 from backends.change.run.reaching import reach
 from backends.change.steps import ApiCall, inspect, segment
-from backends.model import Container, Kind, Network, Node
+from backends.model import Container, Kind, Network
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
 from backends.nodes.cluster_api import Cluster
@@ -118,8 +118,7 @@ async def leave(run: RecreateRun, source: Network) -> None:
 
 async def _reachable(run: RecreateRun) -> list[MemberContainer]:
     """Leaves out those on nodes that are down, which must not keep the services from returning."""
-    nodes = await run.cluster.engine.list(Kind.NODE)
-    ready = {node.id for node in nodes if isinstance(node, Node) and node.state == "ready"}
+    ready = {node.id for node in await run.nodes() if node.state == "ready"}
     for container in run.state.containers:
         if container.node not in ready:
             run.warn(f"The node of {container.name} is down. Connect it to {run.state.name} again when it is back.")

@@ -10,7 +10,13 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, did_you_mean, refuse
 from backends.change.diagnostic import DiagnosticLevel
 from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.guarding.planning import guard_kinds, unreachable_nodes, volumes_in_use, with_unguarded
+from backends.change.guarding.planning import (
+    for_guard_services,
+    guard_kinds,
+    unreachable_nodes,
+    volumes_in_use,
+    with_unguarded,
+)
 from backends.change.maintenance import planning, steps
 from backends.change.maintenance.plan_warnings import missing_health_checks
 from backends.change.names import find_network
@@ -24,7 +30,7 @@ from backends.change.overrides.respecting import refuse_if_held
 from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
-from backends.change.recreate import containers, guards, settings, wording
+from backends.change.recreate import containers, settings, wording
 from backends.change.recreate.requests import NetworkUpdate
 from backends.change.recreate.settings import NetworkSettings
 from backends.change.recreate.state import MemberContainer, RecreateState
@@ -74,7 +80,8 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     rolling = [service for service in services if service.id not in stopping_ids]
     volumes = _volumes(stopping, inspector.snapshot)
     unreachable = {id: volumes.pop(id) for id in await unreachable_nodes(volumes, inspector)}
-    by_services = tuple(guards.planned(stopping, unreachable, inspector.snapshot))
+    homes = {user.id: user.homes for user in stopping.services}
+    by_services = tuple(for_guard_services(unreachable, homes, inspector.snapshot))
     unguarded = {id: names for id, names in unreachable.items() if all(each.node != id for each in by_services)}
     state = RecreateState(
         locks=tuple(sorted({f"network {network.name}", *steps.locks_of(services)})),

@@ -12,7 +12,7 @@ from backends.change.maintenance import steps
 from backends.change.network.compile import new_network
 from backends.change.overrides.interference import started_elsewhere
 from backends.change.overrides.override import holder
-from backends.change.recreate import guards, tracing, wording
+from backends.change.recreate import tracing, wording
 from backends.change.recreate.attachments import is_on
 from backends.change.recreate.crossing import Crossing, NetworkRemoved, is_paused_by_others
 from backends.change.recreate.settings import NetworkSettings
@@ -40,7 +40,7 @@ def procedure(state: RecreateState) -> ProcedureSteps[RecreateState]:
     sentences: list[str] = []
     return [
         Step("tracing the old network", _note_known_fault, is_done=state.has_begun),
-        Step("starting the guard services", guards.place, is_done=state.committed, undo=guards.remove),
+        Step("guarding the volumes", _guard, is_done=state.committed),
         Step("moving to the temporary network, and recreating the original", _install_new, undo=_undo),
         Step("moving back", _move_back),
         Step("waiting for the services that were failing", _await_failing, is_done=state.committed),
@@ -55,6 +55,9 @@ async def _note_known_fault(run: RecreateRun) -> None:
         raise BackendError(f"{run.state.name} has been removed or recreated since this was planned.")
     result = await tracing.trace(run, network)
     run.save(has_begun=True, known_fault=result.fault)
+
+
+async def _guard(run: RecreateRun) -> None:
     await run.guard(run.state.volumes)
 
 
@@ -68,7 +71,7 @@ async def _notice_strays(run: RecreateRun) -> None:
     for user in run.state.stopping.services:
         tasks = await run.tasks(user.id)
         sentences = started_elsewhere(user.name, tasks, user.homes, run.cluster.snapshot) if user.homes else []
-        strays += [*sentences, *await old_tasks.second_writers(run, user)]
+        strays += [*sentences, *await old_tasks.doubled_containers(run, user)]
         users.append(replace(user, homes=tuple(task.node_id for task in placed(tasks))) if sentences else user)
     run.try_save(stopping=DataUsers(tuple(users)), strays=tuple(strays))
     run.failures += [sentence for sentence in dict.fromkeys(strays) if sentence not in run.failures]
@@ -121,7 +124,6 @@ async def _check(sentences: list[str], run: RecreateRun) -> None:
 
 async def _conclude(sentences: list[str], run: RecreateRun) -> str:
     await downtime.release(run, run.state.stopping.services)
-    await guards.remove(run)
     await _remove_temporary(run)
     return " ".join((wording.updated(run.state), *sentences, wording.compose_advice(run.state))).strip()
 

@@ -28,15 +28,6 @@ class MemberContainer:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GuardedVolume:
-    """A volume that a guard service keeps in use. ``service`` and ``node`` are IDs."""
-
-    service: str
-    node: str
-    name: str
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class RecreateState(ProcedureState):
     phase: str = "moving to the temporary network"
     old: NetworkSettings
@@ -53,7 +44,6 @@ class RecreateState(ProcedureState):
     """The services that are stopped to change their network. They stay held until the end."""
     volumes: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Those of the ``stopping`` services that get a guard container, by node ID."""
-    guarded_by_services: tuple[GuardedVolume, ...] = ()
     idle_with_data: tuple[str, ...] = ()
     """IDs of the ``rolling`` services that may be updated like that only while they have no replica."""
     strays: tuple[str, ...] = ()

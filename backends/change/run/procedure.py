@@ -41,7 +41,7 @@ from backends.change.run.watch import Goal, progress_text, watch_all
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import Verb
-from backends.model import KnownCause, Task
+from backends.model import Kind, KnownCause, Node, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
@@ -158,6 +158,7 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         self._journal = journal
         self._parent: ProcedureRun | None = None
         self._warnings: list[str] = []
+        self._has_placed_services = False
         self._updated_nodes: set[str] = set()
         self._unanswered: list[Outcome] = []
         """The writes that got no response, and may still be applied."""
@@ -230,6 +231,10 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         """Fetches a service's tasks, since those of the snapshot may be out of date."""
         return await fetch_service_tasks(self.cluster.engine, self.cluster.snapshot, service_id)
 
+    async def nodes(self) -> list[Node]:
+        """Asks the manager, like ``tasks``."""
+        return [node for node in await self.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
+
     async def update_service(self, id: str, change: SpecUpdate, *, always: bool = False) -> None:
         """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec."""
         await self.overrides.update(id, change, always=always)
@@ -273,14 +278,21 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
     async def guard(self, volumes: NodeVolumes, like: Spec | None = None) -> None:
         """Keeps a prune from deleting volumes until the procedure has ended. ``like`` creates a missing one.
 
-        Only the nodes in ``state.guarded`` get guards, because only those are cleaned up.
+        Only the nodes in ``state.guarded`` get containers, because only those are cleaned up. The volumes in
+        ``state.guarded_by_services`` get services, at the first call.
         """
         planned = {id: names for id, names in volumes.items() if id in self._state.guarded}
         self._warnings += await guards.place(self.cluster, self.id, planned, like)
+        if self._state.guarded_by_services and not self._has_placed_services:
+            self._has_placed_services = True
+            self.progress("guarding the volumes against a prune")
+            self._warnings += await guards.place_services(self.cluster, self._state.guarded_by_services)
 
     async def _release_guards(self) -> None:
         for node_id in await guards.hand_over(self.cluster, self.id, set(self._state.guarded), self.overrides.written):
             self.warn(guards.leftover_warning(self.id, self.cluster.snapshot.node_name(node_id)))
+        if self._state.guarded_by_services:
+            self._warnings += await guards.release_services(self.cluster, self._state.guarded_by_services)
 
     async def metered(self, chunks: AsyncIterable[bytes], label: str, total: int) -> AsyncGenerator[bytes]:
         """Passes ``chunks`` on, and reports the progress. ``total`` is an estimate in bytes; 0 if unknown."""

@@ -22,7 +22,7 @@ from backends.change.transfer import old_tasks
 from backends.change.transfer.old_tasks import STOP_MARGIN
 from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
-from backends.model import STOPPED_LABEL, Container, Kind, Node
+from backends.model import STOPPED_LABEL, Container
 from backends.model.spec import Spec, forced, nested, replicas
 from backends.state.data.advice import can_leave_data
 from backends.state.exits import lacked_space
@@ -85,7 +85,7 @@ async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Sp
     Networks and ports are changed by a second update, once the old task has ended.
     """
     title = run.title
-    nodes = await _nodes(run)
+    nodes = await run.nodes()
 
     def holding(spec: Spec) -> Spec:
         if holder(spec) and replicas(spec) and user.replicas:  # it may have got only some of its replicas back
@@ -291,7 +291,7 @@ async def _scale_up(run: ProcedureRun, user: ServiceUser, spec: Spec) -> None:
     if not user.replicas:
         return await run.update_service(user.id, started)
     title = run.title
-    nodes = await _nodes(run)
+    nodes = await run.nodes()
     by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)
 
     def scaled(count: int, homes: Sequence[str], now: Spec) -> Spec:
@@ -314,10 +314,6 @@ async def _assigned(run: ProcedureRun, user: ServiceUser, count: int) -> tuple[s
         if len(nodes) >= count or run.clock.monotonic() > deadline:
             return tuple(nodes.values())
         await run.clock.sleep(_POLL)
-
-
-async def _nodes(run: ProcedureRun) -> list[Node]:
-    return [node for node in await run.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
 
 
 async def _active(run: ProcedureRun, users: DataUsers) -> list[tuple[str, Container]]:

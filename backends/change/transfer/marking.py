@@ -8,7 +8,7 @@ from dataclasses import replace
 from backends.change.effects import Action, PredictedEffect
 from backends.change.run.procedure import ProcedureRun
 from backends.change.steps import ApiCall, Recorder, inspect, segment
-from backends.model import Kind, Node
+from backends.model import Node
 from backends.model.spec import nested
 from backends.model.wire import rfc3339
 from backends.state.data.marks import mark_label, marks
@@ -23,7 +23,7 @@ def mark_step(node: Node, names: Iterable[str]) -> ApiCall:
 
 async def mark_current(run: ProcedureRun, node_id: str, names: Iterable[str]) -> None:
     engine = run.cluster.engine
-    nodes = {node.id: node for node in await engine.list(Kind.NODE) if isinstance(node, Node)}
+    nodes = {node.id: node for node in await run.nodes()}
     now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or run.clock.time()
     labels = marks(names, replace(run.cluster.snapshot, nodes=nodes), now)
     recorder = Recorder(engine)

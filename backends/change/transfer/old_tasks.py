@@ -12,7 +12,7 @@ from backends.change.overrides.interference import second_writer_text
 from backends.change.predict.inspector import engine_in_time
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.users import ServiceUser
-from backends.model import Container, Kind, Node
+from backends.model import Container, Kind
 from backends.util.errors import BackendError
 from backends.util.wording import duration, listing
 
@@ -38,13 +38,13 @@ async def wait_until_ended(run: ProcedureRun, user: ServiceUser) -> None:
         if late > _KILL_MARGIN and nodes.isdisjoint(await _nodes_to_start_on(run, user)):
             break
         if run.resumed:  # a task of a deploy may have started only now
-            run.failures += [text for text in await second_writers(run, user) if text not in run.failures]
+            run.failures += [text for text in await doubled_containers(run, user) if text not in run.failures]
         await run.clock.sleep(_POLL)
     for node_id in sorted(set(user.homes)):
         await _wait_for_containers(run, user, node_id)
 
 
-async def second_writers(run: ProcedureRun, user: ServiceUser) -> list[str]:
+async def doubled_containers(run: ProcedureRun, user: ServiceUser) -> list[str]:
     """Returns a sentence for each home with two containers for one slot, as a deploy after a kill can leave them."""
     sentences = []
     for node_id in sorted(set(user.homes)):
@@ -59,8 +59,7 @@ async def _nodes_to_start_on(run: ProcedureRun, user: ServiceUser) -> set[str]:
     """A global service has no homes, and starts on every node that is up."""
     if user.replicas is not None:
         return set(user.homes)
-    nodes = await run.cluster.engine.list(Kind.NODE)
-    return {node.id for node in nodes if isinstance(node, Node) and node.state == "ready"}
+    return {node.id for node in await run.nodes() if node.state == "ready"}
 
 
 async def _wait_for_containers(run: ProcedureRun, user: ServiceUser, node_id: str) -> None:

@@ -413,9 +413,9 @@ async def current_copies(swarm):
 
 @pytest.mark.parametrize("was_guarded", [False, True])
 async def test_the_guard_of_a_copy_left_behind_does_not_make_it_the_newest(swarm, monkeypatch, was_guarded):
-    async def place(manager, owner, node, *args, place=guard_service.place):
+    async def place(manager, owner, node, *args, place=guard_service.place, **options):
         await asyncio.sleep(1 if node.name == HOME else 0)
-        await place(manager, owner, node, *args)
+        await place(manager, owner, node, *args, **options)
 
     # GIVEN a service that has left its first copy, perhaps after a stop whose guards the docker CLI did not remove
     constrain(swarm, OTHER)

@@ -1,8 +1,12 @@
 """``update-network`` under a database on a node that cannot be reached."""
 
+from unittest.mock import AsyncMock
+
 import pytest
 
+from backends.change.guarding import placing
 from backends.model import STACK_LABEL, STOPPED_LABEL
+from backends.util.errors import Disconnected
 from tests.unit.backends.change import test_guard_services
 from tests.unit.backends.change.recreate import test_update
 from tests.unit.backends.change.recreate.test_update import UPDATE, docker
@@ -35,6 +39,13 @@ async def test_a_guard_service_keeps_the_volume_in_use_until_the_end(swarm, endi
     assert result.ok == (ending != "cancelled"), result.text
     assert {tuple(volumes) for volumes in guarded} == {("tables",)}
     assert (own(swarm), own(swarm, "config"), result.outcome.warnings) == ([], [], ())
+
+
+async def test_it_names_the_guard_if_the_manager_stops_answering_at_the_end(swarm, monkeypatch):
+    failing = AsyncMock(side_effect=Disconnected("no response"))
+    swarm.when("creating back", lambda: monkeypatch.setattr(placing, "_nodes_and_services", failing))
+    (warning,) = (await swarm.do(UPDATE)).outcome.warnings
+    assert warning.startswith("An idle service may still keep tables in use. docker service ls --filter")
 
 
 async def test_the_guard_is_not_in_the_stack_where_a_deploy_would_prune_it(swarm):

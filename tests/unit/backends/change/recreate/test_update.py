@@ -17,6 +17,7 @@ from backends.model.spec import replicas
 from backends.util.errors import BackendError
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, MANAGER, OLD, OTHER, cancel, kill
+from tests.unit.backends.change.test_holding_guards import guarded
 
 swarm = small_swarm.swarm
 MTU = "com.docker.network.driver.mtu"
@@ -602,6 +603,17 @@ async def test_no_namesake_is_created_while_a_node_has_the_old_network(swarm, sh
     monkeypatch.setattr("backends.change.recreate.run.inspect", AsyncMock(return_value={"Name": "back"}))
     assert "still has its copy of the removed back" in (await swarm.run(UPDATE)).text
     assert (network(swarm), swarm.nodes(), len(swarm.records())) == (None, [HOME], 1)
+
+
+async def test_a_database_without_a_task_is_guarded_also_if_a_kill_came_first(swarm, trace):
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create_db("--network back --restart-delay 1h")
+    crash_without_successor(swarm)
+    await swarm.kill(UPDATE, lambda: swarm.saved.get("has_begun"))
+    guards_while_stopped = []
+    swarm.when(lambda: swarm.replicas() == 0, lambda: guards_while_stopped.extend(guarded(swarm)))
+    assert (await swarm.recover(undo=False)).ok
+    assert (guards_while_stopped, guarded(swarm)) == ([(HOME, "tables")], [])
 
 
 @pytest.mark.parametrize("undo", [False, True])
