@@ -12,6 +12,7 @@ import pytest
 
 from tests.bench.terminal import TerminalProgram, screen
 from tests.fake import ThreadedFakeServer
+from tests.unit.backends.engine.test_contexts import make_context
 from tests.unit.tui.terminal.test_screen_memory import cells_of
 
 MODULES = Path(__file__).with_name("first_paint_modules.txt")
@@ -112,6 +113,17 @@ def test_app_takes_over_the_first_paint_in_place(tmp_path, scene, options, size)
     changed = {at: cell for at, cell in sent.items() if cell != first[at]}
     assert {at: cell for at, cell in changed.items() if at[0] < size[1] and first[at][0] not in " ─-"} == {}
     assert len({y for (y, _), (char, _) in changed.items() if char not in "▕|"}) <= 3
+
+
+def test_first_paint_names_the_background_clusters(tmp_path):
+    with ThreadedFakeServer("quiet") as server:
+        for name in ("staging", "prod"):
+            make_context(Path.home(), name, f"unix://{server.socket_path}")
+        options = ["--context", "staging", "--context", "prod"] * 2
+        (tmp_path / "draw").touch()
+        with TerminalProgram([sys.executable, "-c", _PROGRAM, str(tmp_path), *options]) as program:
+            assert program.when(lambda data: data.endswith(b"\a")), screen(program.since(0))
+            assert re.search(r"dnet +◐ staging +. prod +F6 next", screen(program.since(0)))
 
 
 def test_first_paint_imports_only_the_listed_modules(tmp_path):

@@ -6,6 +6,7 @@ events. ``tests/tui/test_first_paint.py`` checks this.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from msgspec import Struct
@@ -21,7 +22,7 @@ from tui.views.render import Detail, RenderContext
 from tui.views.tables.spec import TableSpec
 from tui.views.tabs import family
 from tui.widgets.frame import states, titles
-from tui.widgets.frame.header import Banner, header, tab_items
+from tui.widgets.frame.header import Banner, ClusterTab, header, tab_items, worst_state
 from tui.widgets.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, overview_areas, yield_to_list
 from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.frame.tally import Tally
@@ -41,12 +42,22 @@ class FirstPaint:
     """The first screen. Its list has a cursor, which can move."""
 
     def __init__(
-        self, spec: TableSpec[Any], location: Location, ctx: RenderContext, banner: Banner, size: tuple[int, int]
+        self,
+        spec: TableSpec[Any],
+        location: Location,
+        ctx: RenderContext,
+        banner: Banner,
+        size: tuple[int, int],
+        background: Sequence[str],
     ) -> None:
+        """``background`` names the clusters that the app will also open."""
         self._spec, self._ctx, self._size = spec, ctx, size
         width, height = size
         shape = layout(width, height)
-        head = header(ctx, banner, Tally().count(ctx.snapshot, ctx.now), width)
+        clusters = [ClusterTab(name, "chg") for name in background]
+        if clusters:
+            clusters.append(ClusterTab(banner.context, worst_state(ctx.snapshot, ctx.now), current=True))
+        head = header(ctx, banner, Tally().count(ctx.snapshot, ctx.now), width, clusters=clusters)
         self._bars = [_PaneRow(bar_line(place_items(head.left, head.right, width)), head.base)]
         if shape.tabs:
             self._bars.append(_PaneRow(bar_line(place_items(tab_items(location.view, width), (), width)), "on_surf"))

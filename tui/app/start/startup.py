@@ -17,6 +17,7 @@ from tui.app.start.moves import MOVE_KEYS, moves_in, unchanged_keys
 from tui.app.start.settings import banner_of, choose_theme
 from tui.app.start.skeleton import Skeleton, terminal_size, write
 from tui.config.first_requests import FirstRequests, first_kinds
+from tui.config.guards import ContextSettings
 from tui.config.options import StartOptions
 from tui.config.settings import Settings, keymap_of, load_user_config
 from tui.screens.registry import page_id
@@ -141,7 +142,9 @@ class Startup:
             snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh, stack_scope=self.scope
         )
         banner = banner_of(engine, config, self._options)
-        self._paint = FirstPaint(spec, location, ctx, banner, self.size)
+        others = (name for name in dict.fromkeys(self._options.other_contexts) if name != engine.context)
+        background = [config.contexts.get(name, ContextSettings()).label or name for name in others]
+        self._paint = FirstPaint(spec, location, ctx, banner, self.size, background)
         self._read_input()
         # The list does not wait for the detail pane, whose redaction has to compile its patterns.
         self.memory.add_frame(self._paint.render(palette(self.choice), with_detail=False), height)
