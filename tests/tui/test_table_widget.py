@@ -220,7 +220,7 @@ async def test_each_change_posts_one_message() -> None:
         rows = await s.text()
         assert rows[1][:2] == "  "
         assert rows[3].startswith("▌ ")
-        assert "no longer exists" in rows[3]
+        assert rows[3].rstrip().endswith("no longer exists")
         s.table.move("up")
         assert await s.take_messages() == [("cursor", "id00001")]
         assert "no longer exists" not in "".join(await s.text())
@@ -240,7 +240,7 @@ async def test_removed_row_is_named_after_the_list_was_briefly_empty() -> None:
         s.table.update(world.render_context(), world.put(Thing("b", "shop")))
         # THEN the new row is not a target, and the removed one is named
         rows = await s.text()
-        assert rows[1].startswith("▌ shop no longer exists")
+        assert rows[1].startswith("▌ shop no longer exists; another has its name")
         assert s.table.targets == ()
         assert s.table.no_targets_reason == "shop no longer exists; move the cursor first"
         assert s.table.no_row_reason == "shop no longer exists"

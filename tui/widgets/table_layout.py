@@ -108,6 +108,7 @@ class TableLayout:
         self._foot: tuple[Line, ...] = ()
         self.lost = ""
         """Why the selected row disappeared, such as ``web no longer exists``; empty while a row is selected."""
+        self._lost_name = ""
         self._end: tuple[Line, ...] = ()
         """Lines drawn after the last table row.
 
@@ -243,7 +244,16 @@ class TableLayout:
             # If the row is still in the model, it was only filtered out.
             reason = "no longer matches" if lost[0] in self.model.rows else self.spec.gone
             self.lost = f"{name or 'the row'} {reason}"
-        return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
+            self._lost_name = name
+        text = f"{self.lost}; another has its name" if self._is_beside_namesake(lost[1], at) else self.lost
+        return ((("▌", "muted"), (" ", ""), (text, "muted")),) if self.model.order else ()
+
+    def _is_beside_namesake(self, index: int, name_column: int) -> bool:
+        """Whether a row next to the lost one has its name, as after it was recreated."""
+        neighbours = (key for key in self.model.order[max(0, index - 1) : index + 1] if key in self.model.rows)
+        blocks = (self._blocks.get(key) or self._render(key) for key in neighbours)
+        names = {plain(block.cells[name_column]).strip() for block in blocks if name_column < len(block.cells)}
+        return bool(self._lost_name) and self._lost_name in names
 
     def _height_changed(self, delta: Delta) -> bool:
         """Returns whether any changed row now takes up a different number of lines."""
