@@ -517,8 +517,7 @@ def test_a_light_terminal_is_never_painted_dark() -> None:
 def test_a_late_reply_changes_the_theme_unless_the_user_chose_one(terminal: TerminalProgram) -> None:
     assert _LIGHT not in terminal.since(0)
     terminal.send(_WHITE)
-    assert terminal.when(lambda data: _LIGHT in data)
-    assert "━ [Services]" in screen(terminal.since(0))
+    assert terminal.when(lambda data: _LIGHT in data and "━ [Services]" in screen(data))
     terminal.send(b":theme light")
     assert terminal.when(lambda data: "theme light" in screen(data))
     terminal.send(b"\r")
