@@ -1,7 +1,8 @@
-"""Without access to a worker, a prune there does not delete the volumes of a stopped stack."""
+"""Without access to a worker, a prune there does not delete the volumes of stopped services."""
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -74,3 +75,21 @@ def test_a_stopped_stack_keeps_its_data_without_access_to_its_node(tmp_path: Pat
         lab.manager.docker("stack", "rm", "shop")
         assert guard_objects(lab) == []
         wait_for(lambda: not pruned(lab), "the removal of the volumes", 60)
+
+
+@pytest.mark.slow
+def test_a_database_keeps_its_data_while_its_network_is_updated_without_access_to_its_node(tmp_path: Path) -> None:
+    with swarm("manager1", "worker1", seed=True) as lab, ThreadPoolExecutor() as pool:
+        (file := tmp_path / "compose.yaml").write_text(_COMPOSE)
+        succeed(lab, "deploy", "--yes", "--resolve-image=never", "-c", str(file), "shop")
+        sql(lab, "CREATE DATABASE shop; CREATE TABLE shop.orders SELECT seq FROM shop.seq_1_to_1000")
+        lab.nodes["worker1"].stop_sshd()
+        # WHEN the worker's volumes are pruned throughout the update
+        update = pool.submit(succeed, lab, "update-network", "--yes", "--mtu=1400", "shop_default")
+        while not wait([update], timeout=0.5).done:
+            lab.nodes["worker1"].docker("container", "prune", "--force")
+            lab.nodes["worker1"].docker("volume", "prune", "--force")  # its Docker 20.10 includes named volumes
+        # THEN the rows are there, and the guards are gone
+        assert "A prune on" not in update.result()
+        assert sql(lab, "SELECT COUNT(*) FROM shop.orders").strip() == "1000"
+        assert guard_objects(lab) == []
