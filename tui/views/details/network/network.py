@@ -142,7 +142,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
         facts = spaced(labelled("gateway", host(config.gateway)), labelled("range", config.ip_range), *reserved)
         sheet.text(facts, hang=2)
     parts = (
-        (use.virtual, "virtual IP"),
+        (use.virtual, "for virtual IPs"),
         (use.tasks, "for tasks"),
         (use.containers, "for containers"),
         (use.balancers, "for load balancers"),
