@@ -1,8 +1,9 @@
-"""Reaches a node for a read that is not worth a login prompt."""
+"""Reaches nodes for work that is not worth a login prompt."""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection, Coroutine
 
 from backends.model.access.status import LinkPhase
 from backends.model.api import Engine
@@ -13,20 +14,25 @@ from backends.util.errors import Unreachable
 
 async def unprompted_engine(cluster: Cluster, node_id: str) -> Engine:
     """Like ``Cluster.engine_at``, but raises ``Unreachable`` once the login waits for the user. The prompt stays."""
-    if (nodes := cluster.nodes) is None:
-        return await cluster.engine_at(node_id)
+    return await unprompted(cluster, [node_id], cluster.engine_at(node_id))
 
-    def is_asking() -> bool:
+
+async def unprompted[T](cluster: Cluster, node_ids: Collection[str], work: Coroutine[object, object, T]) -> T:
+    """Cancels ``work``, and raises ``Unreachable``, once the login to one of the nodes waits for the user."""
+    if (nodes := cluster.nodes) is None:
+        return await work
+
+    def is_asking(node_id: str) -> bool:
         status = nodes.access_status(node_id)
         return bool(status and status.link and status.link.phase is LinkPhase.ASKING and nodes.waiting)
 
-    engine = asyncio.create_task(cluster.engine_at(node_id))
-    prompt = asyncio.create_task(wait_until(cluster, is_asking, None))
+    working = asyncio.create_task(work)
+    prompt = asyncio.create_task(wait_until(cluster, lambda: any(map(is_asking, node_ids)), None))
     try:
-        await asyncio.wait((engine, prompt), return_when=asyncio.FIRST_COMPLETED)
-        if not engine.done():
+        await asyncio.wait((working, prompt), return_when=asyncio.FIRST_COMPLETED)
+        if not working.done():
             raise Unreachable("The login is waiting for your answer.")
-        return engine.result()
+        return working.result()
     finally:
-        engine.cancel()
+        working.cancel()
         prompt.cancel()

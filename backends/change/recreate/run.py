@@ -25,6 +25,7 @@ from backends.change.transfer import downtime, old_tasks
 from backends.change.transfer.users import DataUsers, placed
 from backends.model import Kind, Network
 from backends.model.spec import nested
+from backends.nodes.unprompted import unprompted_engine
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import listing
@@ -272,7 +273,7 @@ async def _has_forgotten(run: RecreateRun, node_id: str) -> bool:
     """A node that does not answer is not waited for: the trace tests the result."""
     state = run.state
     with contextlib.suppress(BackendError):
-        engine = await run.cluster.engine_at(node_id)
+        engine = await unprompted_engine(run.cluster, node_id)
         for id in {*state.old_ids, *state.removed_ids}:
             if nested(await inspect(engine, "networks", id), "Name") == state.name:
                 return False

@@ -9,8 +9,9 @@ from backends.change.maintenance import steps
 from backends.change.recreate.state import RecreateRun
 from backends.model import Network, Snapshot, Task
 from backends.model.reachability import TraceOutcome
+from backends.nodes.unprompted import unprompted
 from backends.state.relations import relations
-from backends.util.errors import BackendError
+from backends.util.errors import BackendError, Unreachable
 
 #: Seconds for which a failed trace is repeated. The nodes learn of a new task by gossip.
 _SETTLE_TIMEOUT = 15.0
@@ -25,8 +26,20 @@ async def trace(run: RecreateRun, network: Network) -> TraceOutcome:
     if not pairs:
         return TraceOutcome(message="fewer than two tasks run on it")
     run.progress(f"tracing {network.name}")
-    traces = (run.cluster.reaches(snapshot, source.key, _address(target, network)) for source, target in pairs)
+    traces = (_trace_pair(run, snapshot, network, source, target) for source, target in pairs)
     return min(await asyncio.gather(*traces), key=lambda outcome: _rank(outcome, run.state.known_fault))
+
+
+async def _trace_pair(
+    run: RecreateRun, snapshot: Snapshot, network: Network, source: Task, target: Task
+) -> TraceOutcome:
+    """It waits for no login: the prompt may not be on screen, and the services are locked meanwhile."""
+    cluster = run.cluster
+    node_ids = {source.node_id, target.node_id}
+    try:
+        return await unprompted(cluster, node_ids, cluster.reaches(snapshot, source.key, _address(target, network)))
+    except Unreachable:
+        return TraceOutcome(message="dnet-tui is not logged in to all of its nodes")
 
 
 def _rank(outcome: TraceOutcome, known_fault: str) -> tuple[bool, bool, bool]:

@@ -12,6 +12,7 @@ from backends.change.recreate import run as procedure
 from backends.demo import container_ops
 from backends.demo.make.container import add_container
 from backends.model import Service, Snapshot
+from backends.model.access.status import LinkPhase
 from backends.model.reachability import TraceOutcome
 from backends.model.spec import replicas
 from backends.util.errors import BackendError
@@ -252,6 +253,18 @@ async def test_each_node_is_traced_and_a_small_mtu_is_not_tried_again(swarm, sho
     monkeypatch.setattr("backends.change.recreate.tracing._SETTLE_TIMEOUT", 1e9)
     trace.side_effect = outcome
     assert "The trace on the new network failed: Too big." in (await swarm.run(UPDATE)).text
+
+
+async def test_a_trace_does_not_wait_for_a_login_prompt(swarm, shop, trace, monkeypatch):
+    async def never_ends(*_):
+        await asyncio.Event().wait()
+
+    prepared = await swarm.plan(UPDATE)
+    trace.side_effect = never_ends
+    asking = Mock(link=Mock(phase=LinkPhase.ASKING))
+    nodes = Mock(access_status={swarm.world.hosts[OTHER].node_id: asking}.get, relay_service=None)
+    monkeypatch.setattr(type(swarm.cluster), "nodes", nodes)
+    assert "Whether it carries traffic is unknown: dnet-tui is not logged in" in (await swarm.do(prepared)).text
 
 
 async def test_a_recovery_resumes_its_own_paused_update_once_that_is_repaired(swarm, shop):
