@@ -31,6 +31,8 @@ from backends.util.wording import duration, listing, plural
 _SPARE_STAGES = 11
 #: Seconds between two looks at the tasks.
 _POLL = 1.0
+#: Seconds without progress after which a task that has no address shows that the full network has no room for it.
+_NO_ROOM_TIMEOUT = 60.0
 
 
 class NetworkRemoved(BackendError):
@@ -75,7 +77,9 @@ class Crossing:
             if once_joined is not None:
                 await once_joined()
                 once_joined = None
-            if len(rolling) < len(members):
+            # On a full network, one that is short of tasks would take the addresses that the rolling ones need.
+            is_rolling_first = bool(rolling) and self._is_full(self.target)
+            if len(rolling) < len(members) and not is_rolling_first:
                 await self._restart({service.id for service in members})
             elif rolling:
                 if self._can_bridge:
@@ -97,7 +101,10 @@ class Crossing:
             await self._await_update(await self._resume_updates())
 
     async def _resume_updates(self) -> list[str]:
-        """Returns the IDs of the services to wait for. One that Swarm has rolled back gets its stage again."""
+        """Returns the IDs of the services to wait for. One that Swarm has rolled back gets its stage again.
+
+        So does one that an undo has sent back to a full network, since that update may never end.
+        """
         run = self.run
         ids = []
         for id in sorted(set(run.state.rolling) & set(run.state.written)):
@@ -105,7 +112,8 @@ class Crossing:
             status = str(nested(service, "UpdateStatus", "State"))
             if status == "paused" and not is_paused_by_others(service):
                 await run.update_service(id, lambda spec: spec, always=True)
-            if not status.startswith("rollback"):
+            is_returning = self._is_full(self.source) and is_on(service.get("Spec") or {}, self.source)
+            if not (status.startswith("rollback") or is_returning):
                 ids.append(id)
         return ids
 
@@ -118,7 +126,10 @@ class Crossing:
 
     @property
     def _can_bridge(self) -> bool:
-        return not (self.run.state.is_full and self.run.state.old_ids[0] in (self.source.id, self.target.id))
+        return not (self._is_full(self.source) or self._is_full(self.target))
+
+    def _is_full(self, network: Network) -> bool:
+        return self.run.state.is_full and network.id == self.run.state.old_ids[0]
 
     def _has_joined(self, service: Service) -> bool:
         return any(network.target in (self.target.id, self.target.name) for network in service.networks)
@@ -232,12 +243,20 @@ class Crossing:
                 shown = listing(left)
                 since = run.clock.monotonic()
                 run.progress(f"{prefix}{shown} still to be replaced")
+            if self._is_full(self.target) and run.clock.monotonic() - since > _NO_ROOM_TIMEOUT:
+                self._require_room([each for each in services if counts[each.id]], snapshot)
             if run.time_limit is not None and run.clock.monotonic() - since > run.time_limit:
                 text = f"was not updated within {duration(run.time_limit)}"
                 await steps.raise_with_causes(
                     run, {each.id: f"{each.name} {text}" for each in services if counts[each.id]}
                 )
             await run.clock.sleep(_POLL)
+
+    def _require_room(self, services: Iterable[Service], snapshot: Snapshot) -> None:
+        for service in services:
+            if any(task.is_active and task.state == "new" for task in relations(snapshot).tasks_of(service.id)):
+                message = f"{self.target.name} has no address left for a task of {service.name}."
+                raise BackendError(message, hint="Finish the update instead of undoing it.")
 
     async def _tasks_behind(self, service: Service, snapshot: Snapshot) -> int:
         """A stopping task counts: its node keeps the network for it, and would use that for a namesake."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from backends.change.cli.environment import CommandEnvironment
@@ -75,7 +75,7 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     attached = await _containers(network, new, inspector, cluster)
     if not request.options.flag("keep-addresses"):
         attached = tuple(containers.without_guesses(each, old.addresses.get("ip-range", ())) for each in attached)
-    stopping = await _stopping(services, inspector, cluster)
+    stopping = await _stopping(services, _stalling(network, services, snapshot), inspector, cluster)
     stopping_ids = {user.id for user in stopping.services}
     rolling = [service for service in services if service.id not in stopping_ids]
     volumes = _volumes(stopping, inspector.snapshot)
@@ -122,7 +122,8 @@ def _overlay_named(name: str, snapshot: Snapshot) -> Network:
         raise refuse(f"{name} is a {network.driver} network, and only an overlay can be updated", "NETWORK", hint)
     temporary = settings.temporary_name(network.name)
     if any(each.name == temporary for each in snapshot.networks.values()):
-        hint = f"run dnet-tui recover where it was interrupted, or {command_line('docker network rm', temporary)}"
+        removal = command_line("docker network rm", temporary)
+        hint = f"wait if it still runs; otherwise run dnet-tui recover where it was interrupted, or {removal}"
         raise refuse(f"Another update of {name} has created {temporary}", "NETWORK", hint)
     return network
 
@@ -189,21 +190,36 @@ async def _containers(
     return attached
 
 
-def _must_stop(service: Service, snapshot: Snapshot) -> bool:
-    """Whether a rolling update could separate it from its data, give it a second writer, or be an outage anyway."""
+def _stalling(network: Network, services: Sequence[Service], snapshot: Snapshot) -> set[str]:
+    """Returns the IDs of the services whose rolling update would never pass a task that gets no address or node."""
+    is_full = _is_full(network, services, snapshot)
+
+    def stalls(service: Service) -> bool:
+        has_waiting_task = any(task.is_active and not task.node_id for task in relations(snapshot).tasks_of(service.id))
+        return service.running < service.desired and (is_full or has_waiting_task)
+
+    return {service.id for service in services if stalls(service)}
+
+
+def _must_stop(service: Service, stalling: Collection[str], snapshot: Snapshot) -> bool:
+    """Whether a rolling update could stall, separate it from its data, run it twice on that, or be an outage anyway."""
     if service.mode.is_global or not service.replicas or service.is_stopped:
         return False
-    if can_leave_data(service, snapshot) or would_overlap(service, snapshot):
+    if service.id in stalling or can_leave_data(service, snapshot) or would_overlap(service, snapshot):
         return True
     if service.starts_first:
         return service.replicas == 1 and single_writer(service, snapshot) is not None
     return service.replicas == 1
 
 
-async def _stopping(services: Sequence[Service], inspector: Inspector, cluster: Cluster) -> DataUsers:
-    chosen = [service for service in services if _must_stop(service, inspector.snapshot)]
+async def _stopping(
+    services: Sequence[Service], stalling: Collection[str], inspector: Inspector, cluster: Cluster
+) -> DataUsers:
+    """A ``stalling`` service is not waited for when it starts, since it may stay short of tasks."""
+    chosen = [service for service in services if _must_stop(service, stalling, inspector.snapshot)]
     located = await users.find_users(inspector, cluster, chosen, places=())
-    return DataUsers(tuple(_with_homes(user, inspector.snapshot) for user in located.services))
+    found = (replace(user, was_up=False) if user.id in stalling else user for user in located.services)
+    return DataUsers(tuple(_with_homes(user, inspector.snapshot) for user in found))
 
 
 def _as_users(services: Sequence[Service]) -> DataUsers:
@@ -300,6 +316,9 @@ def _rows(state: RecreateState, services: Sequence[Service], snapshot: Snapshot)
 def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot: Snapshot) -> Iterator[str]:
     if state.is_full and state.rolling:
         yield f"{state.name} has too few free addresses, so its services cannot reach each other while they leave it."
+    not_awaited = {user.id for user in state.stopping.services if not user.was_up}
+    if short := [service.name for service in services if service.id in not_awaited and service.running]:
+        yield f"Not all tasks of {listing(short)} run, which would stall a rolling update, so all are stopped."
     for container in state.containers:
         kept = containers.within(container.fixed_addresses, state.new.subnets)
         if lost := [address for address in container.fixed_addresses if address not in kept]:
@@ -414,7 +433,7 @@ def summary(request: NetworkUpdate, snapshot: Snapshot, compiled: Compiled | Non
         facts.append(("temporary", f"{state.temporary.name}, {listing(state.temporary.subnets)}"))
         facts += users.downtime_facts(state.stopping, snapshot, with_guards=False)
         facts += _guard_facts(state)
-        facts.append(("on error", "the old network is restored, also if a trace fails"))
+        facts.append(("on error", "the old network is restored, also if a trace fails; traces need root on the nodes"))
     return PlanSummary(title, (how,), action="Update", facts=tuple(facts), rows=state.rows)
 
 
@@ -435,8 +454,12 @@ def remaining(state: RecreateState, undo: bool) -> Remaining:
     services = [row.name for row in state.rows if row.kind == "service"]
     effects = tuple(PredictedEffect(Action.RESTART, "service", name, certain=False) for name in services)
     which = "old" if undo else "new"
-    lines = [f"Gives {state.name} its {which} settings, unless it has them."]
+    before, after = (state.new, state.old) if undo else (state.old, state.new)
+    changes = ", ".join(f"{name} {change}" for name, change in settings.differences(before, after))
+    lines = [f"Gives {state.name} its {which} settings, unless it has them: {changes}."]
     if state.has_members:
         names = listing([row.name for row in state.rows], 8)
         lines.append(f"Returns {names} to it, with further restarts, and removes {state.temporary.name}.")
+    if state.stopping.names:
+        lines.append(f"That can stop {listing(state.stopping.names, 8)} again.")
     return Remaining(tuple(lines), effects)

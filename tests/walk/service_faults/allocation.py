@@ -6,7 +6,7 @@ until docker network create -d overlay --ingress --subnet 10.69.0.0/29 ingress; 
 
 FAULTS = {
     "full": ServiceFault(
-        f"{_SMALL}; serve xapp worker1 --update-parallelism 0 --network xnet $BOX; docker service scale -d xapp=5",
+        f"{_SMALL}; serve xapp worker1 --network xnet $BOX; docker service scale -d xapp=5",
         "network-full",
         "update-network --subnet",
         "xnet (10.68.0.0/29)",

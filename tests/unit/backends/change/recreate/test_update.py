@@ -545,6 +545,57 @@ async def test_a_service_that_was_failing_before_is_named_but_undoes_nothing(swa
     assert "Still not running all tasks, as before: web. See dnet-tui why." in result.outcome.warnings
 
 
+async def test_a_service_with_a_waiting_task_is_stopped_since_its_rolling_update_would_stall(swarm, trace, monkeypatch):
+    monkeypatch.setattr("backends.change.recreate.run._TIMEOUT", 0.0)
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create("web", "--replicas 3 --replicas-max-per-node 1 --network back")
+    prepared = await swarm.plan(UPDATE)
+    assert [(row.now, row.after) for row in prepared.plan.rows] == [("2 running", "2 restarts")]
+    assert "would stall a rolling update" in " ".join(prepared.plan.all_warnings)
+    await swarm.do(prepared)
+    assert (swarm.replicas("web"), len(swarm.nodes("web"))) == (3, 2)
+
+
+async def test_the_rolling_services_are_the_first_to_return_to_a_full_network(swarm, trace):
+    await docker(swarm, "network create -d overlay --subnet 10.9.0.0/28 back")
+    await swarm.create("web", "--replicas 2 --network back")
+    await swarm.create("crowd", "--replicas 12 --replicas-max-per-node 3 --network back")
+    old_id = network(swarm)["Id"]
+    swarm.when(lambda: old_id not in str(swarm.spec("web")), cancel)
+    assert "back has its old settings" in (await swarm.run("update-network --subnet 10.9.0.0/24 back")).text
+    undone = swarm.steps[swarm.steps.index("undoing the completed steps") :]
+    assert undone.index(f"removing {TEMPORARY} from web") < undone.index("stopping crowd")
+
+
+async def test_an_undo_that_finds_no_address_ends_and_the_update_can_be_finished(swarm, trace, monkeypatch):
+    def stall(service, spec, *args, update=swarm.server.scene.rollouts.update, **options):
+        """As Swarm does when the first new task gets no address."""
+        if service["Spec"]["Name"] != "web":
+            return update(service, spec, *args, **options)
+        service["Spec"] = spec
+        swarm.world.changed("service", service)
+        task = next(each for each in swarm.tasks("web") if each["DesiredState"] == "running")
+        waiting = {"ID": "waiting", "NodeID": "", "Slot": 9, "NetworksAttachments": [], "Status": {"State": "new"}}
+        swarm.world.tasks["waiting"] = copy.deepcopy(task) | waiting
+        swarm.expire_waits()
+
+    def cancel_and_stall():
+        swarm.settle()
+        patch.setattr(swarm.server.scene.rollouts, "update", stall)
+        cancel()
+
+    await docker(swarm, "network create -d overlay --subnet 10.9.0.0/29 back")
+    await swarm.create("web", "--replicas 2 --network back")
+    await swarm.create("idle", "--replicas 0 --network back")
+    old_id = network(swarm)["Id"]
+    with monkeypatch.context() as patch:
+        swarm.when(lambda: old_id not in str(swarm.spec("web")), cancel_and_stall)
+        result = await swarm.run("update-network --subnet 10.9.0.0/24 back")
+    assert "back has no address left for a task of web. Finish the update instead" in result.text
+    del swarm.world.tasks["waiting"]
+    assert (await swarm.recover(undo=False)).ok
+
+
 async def test_a_full_network_is_left_without_a_task_on_both(swarm, trace):
     await docker(swarm, "network create -d overlay --subnet 10.9.0.0/29 back")
     await swarm.create("web", "--replicas 2 --network back")
