@@ -559,7 +559,7 @@ async def test_a_service_with_a_waiting_task_is_stopped_since_its_rolling_update
 async def test_the_rolling_services_are_the_first_to_return_to_a_full_network(swarm, trace):
     await docker(swarm, "network create -d overlay --subnet 10.9.0.0/28 back")
     await swarm.create("web", "--replicas 2 --network back")
-    await swarm.create("crowd", "--replicas 12 --replicas-max-per-node 3 --network back")
+    await swarm.create("crowd", "--replicas 6 --replicas-max-per-node 2 --network back")
     old_id = network(swarm)["Id"]
     swarm.when(lambda: old_id not in str(swarm.spec("web")), cancel)
     assert "back has its old settings" in (await swarm.run("update-network --subnet 10.9.0.0/24 back")).text
