@@ -16,6 +16,7 @@ from backends.model.container import ContainerDetail as ContainerDetail
 from backends.model.container import ContainerMount as ContainerMount
 from backends.model.container import HealthProbe as HealthProbe
 from backends.model.container import PortBinding as PortBinding
+from backends.model.container import RestartLoop as RestartLoop
 from backends.model.event import Event as Event
 from backends.model.event import EventSource as EventSource
 from backends.model.network import Endpoint as Endpoint

@@ -56,6 +56,21 @@ class ContainerMount(Value, frozen=True, kw_only=True):
     read_only: bool = False
 
 
+#: A container that has run for this many seconds is no longer in a restart loop.
+STAYS_UP = 120.0
+
+
+class RestartLoop(Value, frozen=True, kw_only=True):
+    """The repeated brief runs of a container with a restart policy. Times are by its engine's clock."""
+
+    restarts: int = 0
+    exit_code: int | None = None
+    """Of the last run; ``None`` if no exit was seen, since a running container does not report it."""
+    began_before: float = 0.0
+    last_change: float = 0.0
+    """Time of the last start or exit."""
+
+
 class Container(Value, frozen=True, kw_only=True):
     """A container on one node, standalone or belonging to a task."""
 
@@ -83,6 +98,8 @@ class Container(Value, frozen=True, kw_only=True):
     networks: tuple[Attachment, ...] = ()
     network_mode: str = ""
     mounts: tuple[ContainerMount, ...] = ()
+    restart_loop: RestartLoop | None = None
+    """Set by the feed while the container keeps restarting, whatever its state at the moment."""
 
     def aliases_of(self, attachment: Attachment) -> tuple[str, ...]:
         """Returns the aliases of one of its endpoints, without the name and short ID that the engine adds."""
@@ -137,6 +154,8 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     sandbox_id: str = ""
     sandbox_key: str = ""
     """Path of the container's network namespace on the node."""
+    created: float | None = None
+    started: float | None = None
     finished: float | None = None
     exit_code: int | None = None
     """``None`` while the container is running."""

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from backends.model import Config, Container, Key, Kind, Network, NetworkCheckFault, Node, Service, Snapshot, Task
 from backends.model.base import LOCK_LABEL
+from backends.model.container import STAYS_UP
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
 from backends.model.own_configs import LOCK_EXPIRY
 from backends.model.service import ONE_OFF_LABEL
@@ -116,16 +117,17 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     )
     ports = relations(snapshot).ports
     troubled = _TROUBLE.of(s, "trouble")
+    looping = frozenset(each.id for each in troubled if each.restart_loop and is_looping(each, s))
     # Metrics change constantly, but ``_LOAD`` returns the same tuple object until the problems in them change.
     load_inputs = (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed)
     load_findings = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
     data = data_findings(s)
 
     def worst_first() -> tuple[Finding, ...]:
-        quick = (*_port_findings(ports), *_container_findings(troubled, relations(s)), *data)
+        quick = (*_port_findings(ports), *_container_findings(troubled, s), *data)
         return tuple(sorted((*slow, *quick, *load_findings, *map(_from_doctor, s.network_faults)), key=_urgency))
 
-    return _SORTED.get(s, (slow, ports, troubled, load_findings, data, s.network_faults), worst_first)
+    return _SORTED.get(s, (slow, ports, troubled, load_findings, data, s.network_faults), worst_first, hash(looping))
 
 
 def _from_doctor(fault: NetworkCheckFault) -> Finding:
@@ -457,23 +459,42 @@ def _stale_port_findings(s: Snapshot) -> Iterator[Finding]:
             yield Finding("ports", service.key, service.name, "warn", "degraded", text, suggestions=("open",))
 
 
-def _container_findings(troubled: Sequence[Container], index: Relations) -> Iterator[Finding]:
+def is_looping(container: Container, s: Snapshot) -> bool:
+    """Returns whether a container keeps restarting. A loop expires, because not every screen polls containers."""
+    if container.state == "restarting":
+        return True
+    if container.restart_loop is None:
+        return False
+    # ``taken`` is by the clock that is furthest ahead.
+    lead = max((clock.significant for clock in s.clocks.values()), default=0.0)
+    behind = lead - (clock.significant if (clock := s.clocks.get(container.node_id)) else 0.0)
+    return s.taken - behind - container.restart_loop.last_change < STAYS_UP
+
+
+def _container_findings(troubled: Sequence[Container], s: Snapshot) -> Iterator[Finding]:
     for container in troubled:
-        h = container_health(container)
-        state, message = h.state, h.reason
-        if container.state == "restarting":
-            code = "" if container.exit_code is None else f" (exit {container.exit_code})"
-            state, message = "failing", f"keeps restarting{code}"
+        h, loop = container_health(container), container.restart_loop
+        state, message, began_before = h.state, h.reason, None
+        since = None if container.state == "running" else container.since  # its start, not its first failed check
+        if is_looping(container, s):
+            code = loop.exit_code if loop else container.exit_code
+            state, message = "failing", "keeps restarting" + ("" if code is None else f" (exit {code})")
+            if loop:
+                message += f", {loop.restarts} times so far"
+                since, began_before = None, loop.began_before
         elif container.state == "dead":
             message = "its engine could not remove it"
-        name = index.short_name(container.name, container.task_id)
-        since = None if container.state == "running" else container.since  # its start, not its first failed check
-        yield Finding("health", container.key, name, "err", state, message, "", since, ("logs", "open"))
+        elif container.health != "unhealthy":
+            continue
+        name, actions = relations(s).short_name(container.name, container.task_id), ("why", "logs", "open")
+        yield Finding(
+            "health", container.key, name, "err", state, message, "", since, actions, began_before=began_before
+        )
 
 
 def _container_problem(container: Container) -> tuple[str, ...]:
     bad = container.state in ("restarting", "dead") or container.health == "unhealthy"
-    return ("trouble",) if bad else ()
+    return ("trouble",) if bad or container.restart_loop else ()
 
 
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))

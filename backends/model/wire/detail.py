@@ -31,6 +31,7 @@ class _StateWire(Wire):
     Pid: int = 0
     ExitCode: int = 0
     Error: str = ""
+    StartedAt: str = ""
     FinishedAt: str = ""
     Health: _HealthLogWire | None = None
 
@@ -99,6 +100,7 @@ class _NetworkSettingsWire(Wire):
 
 class _InspectWire(Wire):
     Id: str = ""
+    Created: str = ""
     Path: str = ""
     Args: StrList = None
     State: _StateWire | None = None
@@ -138,6 +140,8 @@ def container_detail(json: Json) -> ContainerDetail:
         pid=state.Pid,
         sandbox_id=net.SandboxID,
         sandbox_key=net.SandboxKey,
+        created=rfc3339.parse(c.Created),
+        started=rfc3339.parse(state.StartedAt),
         finished=rfc3339.parse(state.FinishedAt),
         exit_code=None if state.Status in ("running", "paused", "created") else state.ExitCode,
         oom_killed=state.OOMKilled,

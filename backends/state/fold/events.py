@@ -82,7 +82,9 @@ def _restarted(c: Container, e: Event) -> Container:
 
 
 def _died(c: Container, e: Event) -> Container:
-    return replace(c, state="exited", since=e.time, exit_code=exit_code(e), health="", status="")
+    code = exit_code(e)
+    loop = c.restart_loop and replace(c.restart_loop, exit_code=code)
+    return replace(c, state="exited", since=e.time, exit_code=code, health="", status="", restart_loop=loop)
 
 
 def _stopped(c: Container, e: Event) -> Container:
@@ -152,6 +154,9 @@ def _container(draft: SnapshotDraft, event: Event) -> None:
     draft.mark(key, event.time)
     if action == "start" and any(_lacks_address(a) for a in container.networks):
         # A container gets its addresses between "connect" and "start", and no event reports them.
+        draft.dirty.add(Dirty(Kind.CONTAINER, "id", event.id, event.node_id))
+    elif container.restart_loop is not None:
+        # No event tells a restart by the engine from a stop or a start by hand, which end the loop.
         draft.dirty.add(Dirty(Kind.CONTAINER, "id", event.id, event.node_id))
 
 

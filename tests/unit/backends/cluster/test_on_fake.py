@@ -18,6 +18,7 @@ from backends.engine.contexts import EndpointSpec
 from backends.model import Event, EventSource, Kind, LinkState
 from backends.model.api import Interest
 from backends.nodes.transport.base import transport_for
+from backends.state.findings import findings
 from tests.fake import FakeServer
 from tests.fake.changes import scale
 
@@ -167,3 +168,17 @@ async def test_a_stream_of_events_that_is_never_opened_is_noticed() -> None:
             assert cluster.snapshot.link.state is LinkState.LIVE
             server.faults.clear()
             await until(lambda: not cluster.snapshot.link.problem, "the stream")
+
+
+async def test_first_list_of_a_plain_engine_shows_a_restart_loop() -> None:
+    async with FakeServer("plain") as server:
+        # GIVEN a container that is running again, after its fifth restart
+        world = server.world
+        looping = next(c for c in server.api.host.containers.values() if c["State"]["Status"] == "running")
+        looping.update(Created=world.stamp(160), RestartCount=5)
+        looping["State"].update(StartedAt=world.stamp(1), FinishedAt=world.stamp(2))
+        # WHEN the containers have been listed once
+        async with cluster_on(server, Kind.CONTAINER) as cluster:
+            # THEN it is a problem
+            found = findings(cluster.snapshot, time.time())
+            assert [(f.key.id, f.message) for f in found] == [(looping["Id"], "keeps restarting, 5 times so far")]
