@@ -11,8 +11,9 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from backends.util.log_fields import LEVELS, reader
 from tui.views.filter import matcher_of, split
-from tui.views.logs.fields import LEVELS, STYLES, reader
+from tui.views.logs.fields import STYLES
 
 _FIELD = re.compile(r"([@A-Za-z_][\w.@-]*)(!=|>=|<=|=|>|<)(.+)", re.DOTALL)
 _NUMBER = re.compile(r"(-?\d+(?:\.\d+)?)(.*)", re.DOTALL)
