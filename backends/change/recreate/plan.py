@@ -33,6 +33,7 @@ from backends.change.prediction import predicted
 from backends.change.recreate import containers, settings, wording
 from backends.change.recreate.requests import NetworkUpdate
 from backends.change.recreate.settings import NetworkSettings
+from backends.change.recreate.stalling import has_short_service, is_full, stalling_services
 from backends.change.recreate.state import MemberContainer, RecreateState
 from backends.change.run.procedure import Remaining
 from backends.change.steps import ApiCall, Compiled, Recorder, segment
@@ -69,13 +70,17 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
     warnings = _check_settings(request, new, network, snapshot, CheckContext(env, routes))
     if not network.driver:
         warnings.append(f"Swarm hides the driver options of {network.name}, such as encrypted. Give them again.")
+    stalling: Collection[str] = ()
+    if has_short_service(network, snapshot):
+        stalling = await stalling_services(network, snapshot, cluster)
+        snapshot = await planning.read_for_plan(inspector, cluster)  # seconds may have passed
     services = relations(snapshot).services_on(network)
     for service in services:
         _check_service(service, snapshot)
     attached = await _containers(network, new, inspector, cluster)
     if not request.options.flag("keep-addresses"):
         attached = tuple(containers.without_guesses(each, old.addresses.get("ip-range", ())) for each in attached)
-    stopping = await _stopping(services, _stalling(network, services, snapshot), inspector, cluster)
+    stopping = await _stopping(services, stalling, inspector, cluster)
     stopping_ids = {user.id for user in stopping.services}
     rolling = [service for service in services if service.id not in stopping_ids]
     volumes = _volumes(stopping, inspector.snapshot)
@@ -99,7 +104,7 @@ async def draft(request: NetworkUpdate, inspector: Inspector, cluster: Cluster, 
         depends_on=await users.read_depends_on(_as_users(services), inspector),
         failing=planning.failing_services(snapshot),
         containers=attached,
-        is_full=_is_full(network, rolling, snapshot),
+        is_full=is_full(network, rolling, snapshot),
     )
     state = replace(state, rows=tuple(_rows(state, services, snapshot)))
     calls = await _calls(request, state, rolling, inspector)
@@ -190,17 +195,6 @@ async def _containers(
     return attached
 
 
-def _stalling(network: Network, services: Sequence[Service], snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the services whose rolling update would never pass a task that gets no address or node."""
-    is_full = _is_full(network, services, snapshot)
-
-    def stalls(service: Service) -> bool:
-        has_waiting_task = any(task.is_active and not task.node_id for task in relations(snapshot).tasks_of(service.id))
-        return service.running < service.desired and (is_full or has_waiting_task)
-
-    return {service.id for service in services if stalls(service)}
-
-
 def _must_stop(service: Service, stalling: Collection[str], snapshot: Snapshot) -> bool:
     """Whether a rolling update could stall, separate it from its data, run it twice on that, or be an outage anyway."""
     if service.mode.is_global or not service.replicas or service.is_stopped:
@@ -215,10 +209,9 @@ def _must_stop(service: Service, stalling: Collection[str], snapshot: Snapshot) 
 async def _stopping(
     services: Sequence[Service], stalling: Collection[str], inspector: Inspector, cluster: Cluster
 ) -> DataUsers:
-    """A ``stalling`` service is not waited for when it starts, since it may stay short of tasks."""
     chosen = [service for service in services if _must_stop(service, stalling, inspector.snapshot)]
     located = await users.find_users(inspector, cluster, chosen, places=())
-    found = (replace(user, was_up=False) if user.id in stalling else user for user in located.services)
+    found = (replace(user, may_stay_short=user.id in stalling) for user in located.services)
     return DataUsers(tuple(_with_homes(user, inspector.snapshot) for user in found))
 
 
@@ -252,13 +245,6 @@ def _volumes(stopping: DataUsers, snapshot: Snapshot) -> dict[str, tuple[str, ..
         for node_id in user.homes if names else ():
             volumes.setdefault(node_id, set()).update(names)
     return {node_id: tuple(sorted(names)) for node_id, names in volumes.items()}
-
-
-def _is_full(network: Network, rolling: Sequence[Service], snapshot: Snapshot) -> bool:
-    """A new task needs an address, and so may the load balancer on its node."""
-    free = relations(snapshot).addresses(network).free
-    waiting = sum(max(0, service.desired - service.running) for service in rolling)
-    return not network.subnets or (free is not None and free < 2 * len(rolling) + waiting)
 
 
 def _temporary_subnet(
@@ -316,8 +302,8 @@ def _rows(state: RecreateState, services: Sequence[Service], snapshot: Snapshot)
 def _member_warnings(state: RecreateState, services: Sequence[Service], snapshot: Snapshot) -> Iterator[str]:
     if state.is_full and state.rolling:
         yield f"{state.name} has too few free addresses, so its services cannot reach each other while they leave it."
-    not_awaited = {user.id for user in state.stopping.services if not user.was_up}
-    if short := [service.name for service in services if service.id in not_awaited and service.running]:
+    stalling = {user.id for user in state.stopping.services if user.may_stay_short}
+    if short := [service.name for service in services if service.id in stalling and service.running]:
         yield f"Not all tasks of {listing(short)} run, which would stall a rolling update, so all are stopped."
     for container in state.containers:
         kept = containers.within(container.fixed_addresses, state.new.subnets)

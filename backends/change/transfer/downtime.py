@@ -244,7 +244,7 @@ async def launch(run: ProcedureRun, users: DataUsers) -> tuple[dict[str, str], d
                     spec = (await run.service(user.id)).get("Spec", spec)
                 ended_earlier.update(task.id for task in await run.tasks(user.id) if not task.is_active)
                 await _scale_up(run, _with_count(run, user, spec), spec)
-                if user.was_up:
+                if user.was_up and not user.may_stay_short:
                     awaited.append(user.id)
             elif run.resumed and user.homes:
                 run.failures += started_elsewhere(user.name, await run.tasks(user.id), user.homes, run.cluster.snapshot)

@@ -62,6 +62,8 @@ class ServiceUser:
     homes: tuple[str, ...] = ()
     """The node of each replica, in the order of the slots."""
     was_up: bool = True
+    may_stay_short: bool = False
+    """True if a task got no address or node before the stop. Its start is then not waited for."""
     grace: float = DEFAULT_GRACE
     digest: str = ""
     """Of the spec that the plan saw."""

@@ -7,8 +7,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends.change.recreate import crossing
+from backends.change.recreate import crossing, stalling
 from backends.change.recreate import run as procedure
+from backends.change.recreate.state import RecreateState
 from backends.demo import container_ops
 from backends.demo.make.container import add_container
 from backends.model import Service, Snapshot
@@ -552,8 +553,26 @@ async def test_a_service_with_a_waiting_task_is_stopped_since_its_rolling_update
     prepared = await swarm.plan(UPDATE)
     assert [(row.now, row.after) for row in prepared.plan.rows] == [("2 running", "2 restarts")]
     assert "would stall a rolling update" in " ".join(prepared.plan.all_warnings)
+    (user,) = prepared.plan.compiled.state(RecreateState).stopping.services
+    assert (user.was_up, user.may_stay_short) == (True, True)
     await swarm.do(prepared)
     assert (swarm.replicas("web"), len(swarm.nodes("web"))) == (3, 2)
+
+
+async def test_a_service_that_is_short_for_a_moment_still_rolls(swarm, monkeypatch):
+    # GIVEN a task that has just begun to wait, and is no longer needed a second later
+    async def a_second_later(seconds):
+        swarm.scale("web", 2)
+        swarm.settle()
+
+    await docker(swarm, "network create -d overlay back")
+    await swarm.create("web", "--replicas 3 --replicas-max-per-node 1 --network back")
+    for task in swarm.tasks("web"):
+        task["CreatedAt"] = swarm.world.stamp(-3600)  # so that a slow test does not age it
+    monkeypatch.setattr(stalling, "asyncio", Mock(sleep=a_second_later))
+    # THEN it is not stopped
+    plan = (await swarm.plan(UPDATE)).plan
+    assert [(row.now, row.after) for row in plan.rows] == [("2 running", "4 rolling updates")]
 
 
 async def test_the_rolling_services_are_the_first_to_return_to_a_full_network(swarm, trace):
