@@ -140,6 +140,21 @@ def test_changed_cell_is_highlighted_for_a_second() -> None:
     assert listing.expire_highlights(21.5) is None
 
 
+def test_changed_cell_is_highlighted_beside_a_removed_row() -> None:
+    # GIVEN that the selected row was removed
+    world = World(Thing("1", "a"), Thing("2", "b", cpu=3))
+    listing = listing_of(world)
+    go(listing, "1")
+    text(listing)
+    update(listing, world, world.drop("1"))
+    assert "a no longer exists" in text(listing)[1]
+    # WHEN its neighbour changes, and the lines are laid out again
+    update(listing, world, world.change("2", cpu=4.0))
+    listing.relayout(listing.anchor())
+    # THEN the change is highlighted
+    assert [t.strip() for line, _ in listing.screen(TableLook(), 0) for t, s in line if "bold" in s.split()] == ["4 %"]
+
+
 def test_tick_renders_only_rows_whose_age_changes() -> None:
     # GIVEN a row of seconds and one of days
     world = World(Thing("1", "new", born=world_now() - 3), Thing("2", "old", born=world_now() - 86400 * 3))

@@ -250,8 +250,11 @@ class TableLayout:
 
     def _is_beside_namesake(self, index: int, name_column: int) -> bool:
         """Whether a row next to the lost one has its name, as after it was recreated."""
-        neighbours = (key for key in self.model.order[max(0, index - 1) : index + 1] if key in self.model.rows)
-        blocks = (self._blocks.get(key) or self._render(key) for key in neighbours)
+        neighbours = [key for key in self.model.order[max(0, index - 1) : index + 1] if key in self.model.rows]
+        stale = [key for key in neighbours if key not in self._blocks]
+        blocks = [self._blocks.get(key) or self._render(key) for key in neighbours]
+        for key in stale:
+            del self._blocks[key]  # only ``_block`` highlights what has changed, and only if it renders the row
         names = {plain(block.cells[name_column]).strip() for block in blocks if name_column < len(block.cells)}
         return bool(self._lost_name) and self._lost_name in names
 
