@@ -12,11 +12,11 @@ from backends.history.timeline.past import EVENTS
 from backends.model import Key
 from backends.util.wording import listing
 from tui.text import hints
-from tui.text.ago import duration, moment, plural
+from tui.text.ago import day, duration, moment, plural
 from tui.text.fit import cut_line, fit, line_width, wrap_line
 from tui.text.span import Line
 from tui.text.symbols import bullet
-from tui.views.details.timeline.incidents import rank, start_text, summary_line
+from tui.views.details.timeline.incidents import rank, summary_line
 from tui.views.render import RenderContext
 from tui.views.scope import in_scope
 
@@ -34,6 +34,12 @@ def _as_of(incident: Incident, time: str) -> Incident:
     is_ongoing = incident.end is None and incident.past_title
     title = f"{incident.past_title} (ongoing at {time})" if is_ongoing else incident.title
     return replace(incident, title=title, effects=incident.past_effects or incident.effects)
+
+
+def _start(incident: Incident, now: float) -> str:
+    """Formats the start, with its date unless it is today, and with ``≤`` if the incident may have begun earlier."""
+    text = moment(incident.start, now, seconds=day(incident.start) == day(now))
+    return "≤" * incident.started_earlier + text
 
 
 def _order(incident: Incident) -> tuple[int, bool, int, float]:
@@ -108,7 +114,7 @@ class Recap(Struct, frozen=True):
         worst = sorted(self.incidents, key=_order)[:height]
         chosen: list[tuple[Incident, int]] = []
         until = moment(self.timeline.until, now, seconds=False)
-        cells -= max((len(start_text(incident, now)) for incident in worst), default=0) + 2
+        cells -= max((len(_start(incident, now)) for incident in worst), default=0) + 2
         for incident in worst:
             head = summary_line(replace(_as_of(incident, until), changes=(), effects=()))
             needed = len(wrap_line((*head, (";…", "")), cells, indent=2))
@@ -127,7 +133,7 @@ class Recap(Struct, frozen=True):
                 return [(bullet("unknown"), (f"{none} found, but parts of this period are unknown.", "muted"))]
             return [(bullet("check"), (f"{none}.", "muted"))]
         worst = sorted(self.fitting(now, cells, height), key=lambda each: each[0].start)
-        times = [start_text(incident, now) for incident, _ in worst]
+        times = [_start(incident, now) for incident, _ in worst]
         until = moment(timeline.until, now, seconds=False)
         time_width = max(map(len, times), default=0)
         rows, spare = list[Line](), height - sum(needed for _, needed in worst)

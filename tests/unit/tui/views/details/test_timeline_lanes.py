@@ -140,6 +140,15 @@ def test_the_recap_names_the_worst_and_never_calls_a_gap_quiet() -> None:
     assert text(replace(NIGHT, incidents=(), gaps=())) == "✓ No incidents."
 
 
+def test_the_recap_dates_an_incident_of_the_previous_day() -> None:
+    # GIVEN incidents before and after midnight
+    now = time.mktime((2026, 1, 10, 0, 43, 0, 0, 0, -1))
+    incidents = (replace(REBOOT, start=now - 11 * HOUR, started_earlier=False), replace(LOOP, start=now - 60))
+    rows = Recap(replace(NIGHT, incidents=incidents), False).lines(now, 200, 5)
+    # THEN only the earlier one has a date
+    assert [plain(row)[:11] for row in rows] == ["Jan 9 13:43", "  ≤00:42:00"]
+
+
 def test_the_recap_omits_current_problems_and_other_stacks() -> None:
     recap = Recap(replace(NIGHT, incidents=(REBOOT, replace(LOOP, end=None, lanes=(*LOOP.lanes, WORKER)))), True)
     assert recap.beside((), RenderContext(EMPTY, NOW)) == recap
