@@ -44,3 +44,30 @@ async def test_the_next_start_offers_to_finish_or_undo(
         await pilot.press("y")
         await stage.until(lambda: not any(records.iterdir()), "the removal of the record")
         assert stage.replicas("one") == stage.replicas("two") == (1 if key == "f" else 0)
+
+
+async def test_the_overview_names_an_unfinished_change_until_its_record_is_gone(
+    harness: ChangerHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # GIVEN an interrupted change in a swarm without other problems
+    monkeypatch.setattr("tui.views.tables.findings.findings", lambda snapshot, now: ())
+    for name in ("one", "two"):
+        await harness.changer.submit(await harness.prepare(f"service create -d --name {name} --replicas 0 nginx"))
+    prepared = await harness.prepare("service scale -d one=1 two=1")
+    await Interruption(harness, monkeypatch, 2, arrives=False).kill(harness.changer.submit(prepared))
+    engine = SdkEngine(transport_for(EndpointSpec(f"unix://{harness.server.socket_path}")))
+    app = make_app(cluster=EngineCluster(engine), journal=harness.path, clock=harness.changer.now, view="overview")
+    async with app.run_test(size=(80, 24)) as pilot:
+        stage = Stage(app, pilot, harness.server)
+        await stage.see("1 of 2 steps done")
+        # WHEN the prompt is dismissed, THEN the Overview does not say that all is well
+        await pilot.press("escape")
+        await stage.gone("1 of 2 steps done")
+        await stage.see("is unfinished; :recover finishes or undoes it.")
+        # WHEN the record is discarded, THEN it does
+        await pilot.press(*":recover", "enter")
+        await stage.see("1 of 2 steps done")
+        await pilot.press("d")
+        await stage.see("Discard the record")
+        await pilot.press("y")
+        await stage.see("No problems.")

@@ -7,6 +7,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from backends.operations.port_forwards import Forwards
     from backends.state.findings import Finding
     from tui.app.alarms import AlarmWatcher
@@ -28,6 +30,8 @@ class Parts:
         self.existing_alarms: AlarmWatcher | None = None
         self._forwards: Forwards | None = None
         self._copies: Copies | None = None
+        self.unfinished: dict[Path, str] = {}
+        """The titles of the interrupted changes that were found, by the files of their records."""
 
     @cached_property
     def change_flow(self) -> ChangeFlow:
@@ -69,6 +73,10 @@ class Parts:
 
     def first_seen(self, finding: Finding) -> float | None:
         return self.existing_alarms.state.first_seen(finding) if self.existing_alarms else None
+
+    def unfinished_titles(self) -> list[str]:
+        """A record's file is removed when its change is finished, undone or discarded, also by another process."""
+        return [title for path, title in self.unfinished.items() if path.exists()]
 
     @property
     def forwards(self) -> Forwards:

@@ -282,6 +282,7 @@ class Workspace:
             history=self.cluster.history,
             ssh_prompts=nodes.waiting if nodes is not None else (),
             first_seen=self.parts.first_seen,
+            unfinished_titles=self.parts.unfinished_titles,
             joining=self.joining(),
             is_maintenance_paused=self.active_changes.has_paused,
             pending_confirmations=tuple(one.question.title() for one in self.prompts.deferred),

@@ -52,6 +52,8 @@ class RenderContext:
     """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
     first_seen: Callable[[Finding], float | None] = lambda _: None
     """Returns the earliest time at which a problem's alarm shows that it existed."""
+    unfinished_titles: Callable[[], Sequence[str]] = tuple
+    """Returns the titles of the interrupted changes that ``:recover`` has offered, oldest first."""
     joining: tuple[str, ...] = ()
     """Hosts that are still joining the swarm."""
     is_maintenance_paused: Callable[[], bool] = bool

@@ -141,6 +141,10 @@ def folder_of(journal: Journal) -> Path | None:
     return journal.path.parent / FOLDER if journal.path is not None else None
 
 
+def path_of(record: ChangeRecord, folder: Path) -> Path:
+    return folder / f"{record.id}.json"
+
+
 def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
     """Finds multi-step changes that were interrupted, by reading their progress files in ``folder``.
 
@@ -222,7 +226,7 @@ class Operation:
         self.record = record
         self._resumes = resumes
         self.resumed = resumes is not None
-        self._path = folder / f"{record.id}.json" if folder is not None else None
+        self._path = path_of(record, folder) if folder is not None else None
         self._descriptor: int | None = None
         self.running = RunningChange(record.title)
         self.keep = self.resumed

@@ -8,10 +8,14 @@ from tui.screens.dialog import OverlayUi
 from tui.screens.protocol import PageUi
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from tui.screens.change.flow import ChangeFlow
 
 
 class ChangeParts(Protocol):
+    unfinished: dict[Path, str]
+
     @property
     def change_flow(self) -> ChangeFlow: ...
 
@@ -26,3 +30,5 @@ class ChangeUi(PageUi, Protocol):
 
 class ChangeDialogUi(ChangeUi, OverlayUi, Protocol):
     """The parts of the app that a dialog for a docker command may use. Combines ``ChangeUi`` and ``OverlayUi``."""
+
+    def redraw(self) -> None: ...

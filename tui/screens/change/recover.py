@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Sequence
 
 from backends.change.run.interrupted import Unfinished, discard, find_unfinished
-from backends.change.run.unfinished import InUse
+from backends.change.run.unfinished import InUse, folder_of, path_of
 from backends.model import LinkState
 from backends.util import folders
 from backends.util.wording import duration
@@ -37,6 +37,9 @@ async def offer_recovery(ui: ChangeDialogUi, *, explicit: bool) -> None:
             return
         await asyncio.sleep(_POLL_INTERVAL)
     changes, unreadable = await find_unfinished(flow.changer)
+    if folder := folder_of(flow.changer.journal):
+        ui.parts.unfinished = {path_of(change.record, folder): change.record.title for change in changes}
+        ui.redraw()
     if unreadable:
         path = folders.abbreviate(str(unreadable[0]))
         ui.show_message(f"{path} is corrupt, or was written by another user or a newer dnet-tui.", bad=True)
@@ -108,6 +111,7 @@ class RecoveryPrompt(Prompt):
         try:
             if yes:
                 discard(self._flow.changer, self._change)
+                self._ui.redraw()
                 self._ui.show_message("Record discarded; applied steps were not undone")
         except InUse as error:
             self._ui.show_message(str(error), bad=True)

@@ -157,8 +157,10 @@ def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
     """Returns the (title, text) to show when the list of problems is empty, but not everything has been checked.
 
     This happens if the tasks are not loaded, or if dnet-tui is connected to a worker, which cannot see the rest of the
-    swarm. Returns ``None`` if everything has been checked.
+    swarm. An unfinished change is named too. Returns ``None`` if all is well.
     """
+    if titles := ctx.unfinished_titles():
+        return f"{titles[-1]} is unfinished; :recover finishes or undoes it.", ""
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))
     if any(
