@@ -12,7 +12,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
 
 #: Seconds for which a service must lack a task. During a deploy or a restart, it does so only for a moment.
-_PATIENCE = 10
+_MIN_WAIT = 10
 #: A task in these states has all that it needs from the network.
 _PREPARED = frozenset({"ready", "starting", "running"})
 
@@ -32,8 +32,8 @@ async def stalling_services(network: Network, snapshot: Snapshot, cluster: Clust
     """Returns their IDs. Watches a service whose task has only just begun to wait, since either guess does harm."""
     watched: Counter[str] = Counter()
     waits = _waits(network, snapshot)
-    for _ in range(2 * _PATIENCE):  # another may begin to wait meanwhile
-        if all(max(seconds, watched[id]) >= _PATIENCE for id, seconds in waits.items()):
+    for _ in range(2 * _MIN_WAIT):  # another may begin to wait meanwhile
+        if all(max(seconds, watched[id]) >= _MIN_WAIT for id, seconds in waits.items()):
             break
         await asyncio.sleep(1.0)
         watched = Counter({id: watched[id] + 1 for id in waits})
