@@ -46,10 +46,11 @@ class _Answers(dict):
 
 
 def case_of(diagnosis: Diagnosis, snapshot: Snapshot, unrecorded: list[str]) -> Case:
-    service_id, task_id = diagnosis.arguments
+    service_id, task_id, *examined = diagnosis.arguments
     health, task = services_health(snapshot, diagnosis.at)[service_id], snapshot.tasks.get(task_id, Task(id=""))
+    answers = _Answers(diagnosis.calls, unrecorded)
     return Case(
-        snapshot, snapshot.services[service_id], health, task, diagnosis.at, _Answers(diagnosis.calls, unrecorded)
+        snapshot, snapshot.services[service_id], health, task, diagnosis.at, answers, is_examined=bool(examined)
     )
 
 

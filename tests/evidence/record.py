@@ -110,8 +110,8 @@ async def _firewall(connection: Any, arguments: Any) -> int:
 
 def _why(case: Any) -> Any:
     result = diagnose(case)
-    if all(query in case.answers for query in case.asked):
-        arguments = [case.service.id, case.task.id]
+    if case.in_swarm and all(query in case.answers for query in case.asked):
+        arguments = [case.service.id, case.task.id, *["examined"] * case.is_examined]
         diagnosis = Diagnosis("why", arguments, cases.outcome(case), case.now, calls=cases.calls_of(case))
         _ = Recorder(SimpleNamespace(snapshot=case.snapshot), diagnosis).snapshot
         _recorded.append(diagnosis)

@@ -24,7 +24,7 @@ ALLOWED = {
         files/swarm_files joining/ports ssh/engine_access trace/pair.py:Pair""",
     "logs, and the labels of proxies": """
         timeline/host_logs timeline/log_messages timeline/failures url/gather url/logged url/scheme
-        state/exits why/stages/""",
+        state/exits why/stages/ why/log/""",
     "exceptions of Python and of libraries": """
         util/errors ssh/attempt ssh/keys transport/tls url/http stack/limits config/settings.py:_parse""",
     "command lines and their syntax, and what the user supplies": """

@@ -5,10 +5,8 @@ from __future__ import annotations
 from functools import partial
 
 from backends.model import Key, Kind
-from backends.state.evaluation import services_health
 from backends.state.findings import data_findings, findings
-from backends.state.known_causes import has_problem
-from backends.state.relations import relations
+from backends.state.projects import is_standalone
 from tui.actions.handlers import GoToFound, OpenHandler, needs_manager, page_key
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
@@ -26,21 +24,12 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
         return Location("why", (troubled[0],)) if troubled else "no service that uses it has a problem"
     if get(snapshot, key) is None:
         return f"the {key.kind.value} no longer exists"
-    if (container := snapshot.containers.get(key.id)) is not None:
+    if (container := snapshot.containers.get(key.id)) is not None and container.task_id:
         if (owner := snapshot.tasks.get(container.task_id) or snapshot.services.get(container.service_id)) is None:
             return "the container belongs to no known service"
         key = owner.key
     if key.id in snapshot.tasks and not snapshot.tasks[key.id].service_id:
         return "the task belongs to no service"
-    if (service := snapshot.services.get(key.id)) is not None:
-        health = services_health(snapshot, snapshot.taken)[key.id]
-        has_failed = any(task.failed for task in relations(snapshot).tasks_of(key.id))
-        lacks_data = any(f.key == key for f in data_findings(snapshot))
-        if service.running >= health.desired > 0 and not (
-            has_failed or lacks_data or has_problem(health) or health.state == "updating"
-        ):
-            count = f"{health.desired} of {health.desired}"
-            return f"{service.name} has all replicas, {count}; use :trace for connectivity problems"
     return Location("why", scope_with(context.location, key))
 
 
@@ -54,9 +43,9 @@ def _why(kind: Kind, help: str, *, is_new: bool = False) -> ActionSpec:
         low_priority=is_new,
         kinds=frozenset({kind}),
         views=LIST_IDS | {"describe"},
-        # By name, a container or volume would hide a node or stack. Its service can be named instead.
-        verb="" if kind in (Kind.CONTAINER, Kind.VOLUME) else "why",
-        arguments="" if kind in (Kind.CONTAINER, Kind.VOLUME) else "[NAME]",
+        # By name, a volume would hide a node or stack. Its service can be named instead.
+        verb="" if kind is Kind.VOLUME else "why",
+        arguments="" if kind is Kind.VOLUME else "[NAME]",
         footer=1 if kind in (Kind.SERVICE, Kind.TASK) else 4,
         when=handler.applies,
         run=handler,
@@ -66,11 +55,12 @@ def _why(kind: Kind, help: str, *, is_new: bool = False) -> ActionSpec:
 # Only the variants of ``w`` have IDs that start with "why.", because users bind them together by that prefix.
 _on_page = partial(page_key, views=frozenset({"why"}))
 WHY: tuple[ActionSpec, ...] = (
-    _why(Kind.SERVICE, "Explains why the service does not start or update: cause, evidence and fix."),
+    _why(Kind.SERVICE, "Explains why the service does not start, update or work: cause, evidence and fix."),
     _why(Kind.TASK, "Explains why the task failed or is pending."),
     _why(Kind.NODE, "Explains what is wrong with the node, and with the services on it."),
     _why(Kind.STACK, "Explains what is wrong with the stack's services.", is_new=True),
-    _why(Kind.CONTAINER, "Explains why the container's task fails.", is_new=True),
+    _why(Kind.CONTAINER, "Explains why the container, or its task, fails or does not work.", is_new=True),
+    _why(Kind.PROJECT, "Explains what is wrong with the project's containers.", is_new=True),
     _why(Kind.VOLUME, "Explains why a copy was left behind, and how to return to it.", is_new=True),
     ActionSpec(
         id="cause.all",
@@ -79,7 +69,7 @@ WHY: tuple[ActionSpec, ...] = (
         group="Object",
         verb="why",
         arguments="[NAME]",
-        when=needs_manager,
+        when=lambda context: is_standalone(context.snapshot) or needs_manager(context),
         run=OpenHandler("why"),
     ),
     _on_page("cause.fix", "run fix", "Previews the fix, runs it and watches the result.", "f", footer=1, changes=True),

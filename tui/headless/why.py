@@ -1,4 +1,4 @@
-"""``dnet-tui why``: explains why services do not start or update."""
+"""``dnet-tui why``: explains why services and containers do not start, update or work."""
 
 from __future__ import annotations
 
@@ -7,27 +7,29 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.diagnosis.why.report import WhyEntry, diagnosed, why_entries, worst_first
+from backends.diagnosis.why.report import MAX_EXAMINED, WhyEntry, diagnosed, running_entries, why_entries, worst_first
 from backends.diagnosis.why.run import CONNECT_LIMIT
 from backends.model import Key, Kind, Snapshot
 from backends.model.api import Interest, Json
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.problems import with_data
 from backends.state.evaluation import services_health
+from backends.state.projects import by_project, is_standalone, service_of
 from backends.util.errors import BackendError, TimedOut
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.monitoring import WhyCommand
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change, watched_kinds
-from tui.views.details.objects import find, services_shortened_to
-from tui.views.details.why import WhySheet, all_fine
+from tui.views.details.objects import find, resolved, services_shortened_to
+from tui.views.details.why import WhySheet
 from tui.views.render import RenderContext
 
 #: The width of output that does not go to a terminal.
 _UNWRAPPED = 2000
 #: Seconds between checks for a list that changes nothing, of which subscribers are not told.
 _RECHECK_INTERVAL = 0.1
+_OF_SWARM = (Kind.SERVICE, Kind.STACK, Kind.NODE)
 _FIELDS = {
     "kind id name state status": "Such as a `service` that is `failing`, and its replicas",
     "problem": "False if it is healthy, or only starting or updating",
@@ -41,39 +43,45 @@ _FIELDS = {
     "compose": "The fix as a diff of the stack's Compose file",
     "changes": "What changed in the spec",
     "unchecked": "What could not be read",
+    "checked noticed": "For what runs: what was found in order, and what may be a problem",
 }
-JSON = {"One object for the named service or node, and one per problem or rollout": _FIELDS}
+JSON = {"One object for the named service, container or node, and one per problem or rollout": _FIELDS}
 
 
 async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
     cluster, kinds = connection.cluster, watched_kinds(args)
     snapshot = (await settle(cluster, RequiredData(kinds), args.timeout)).snapshot
-    # A lost quorum is itself an answer. Any other engine that cannot list the services raises an error here.
-    if snapshot.manager_problem and (args.positionals or not why_entries(snapshot, None, cluster.clock())):
-        snapshot = (await settle(cluster, RequiredData(kinds, required=kinds), args.timeout)).snapshot
-    key = _resolve(snapshot, args.positionals[0]) if args.positionals else None
     limit = args.timeout if args.timeout_given else None
+    key = await _resolve(cluster, args.positionals[0], kinds, args.timeout, limit) if args.positionals else None
+    # A lost quorum is itself an answer. Any other engine that cannot list the services raises an error here.
+    if key is None and snapshot.manager_problem and not why_entries(snapshot, None, cluster.clock()):
+        required = frozenset({Kind.CONTAINER}) if is_standalone(snapshot) else kinds
+        cluster.watch(Interest(kinds | required))
+        await settle(cluster, RequiredData(kinds | required, required=required), args.timeout)
+    snapshot = cluster.snapshot
     if key is not None and key.id in snapshot.services and not snapshot.services[key.id].is_job:
         await _examine_exits(cluster, key.id, limit or CONNECT_LIMIT)
     if has_data := any(key is None or key.id in (one.id, one.stack) for one in with_data(cluster.snapshot)):
         # Even a healthy service may have left a copy on any node.
         await cluster.read_storage(cluster.snapshot.nodes, limit=limit or 3 * CONNECT_LIMIT)
     snapshot = cluster.snapshot
-    diagnosing = diagnosed(cluster, why_entries(snapshot, key, cluster.clock()), limit, reads_data=not has_data)
-    if key is None:
-        entries, _ = await asyncio.gather(diagnosing, _read_containers(cluster, kinds, limit or CONNECT_LIMIT))
-        checks = [each for each in why_entries(cluster.snapshot, None, cluster.clock()) if each.check]
-        entries = worst_first([each for each in entries if not each.check] + checks)
+    members: list[WhyEntry] = []
+    entries = why_entries(snapshot, key, cluster.clock())
+    if key is None or key.kind is Kind.NODE:
+        entries = await _with_containers(cluster, key, entries, kinds, limit, reads_data=not has_data)
+    elif key.kind in (Kind.STACK, Kind.PROJECT):
+        members = running_entries(snapshot, key, cluster.clock())
+        found = await diagnosed(cluster, [*entries, *members[:MAX_EXAMINED]], limit, reads_data=not has_data)
+        members[:MAX_EXAMINED] = found[len(entries) :]
+        entries = worst_first(found[: len(entries)] + [each for each in members if each.is_problem])
     else:
-        entries = await diagnosing
+        entries = await diagnosed(cluster, entries, limit, reads_data=not has_data)
     if args.json:
         for entry in entries:
             plain.record(_record(entry))
-    elif entries:
-        _print(entries, RenderContext(snapshot, cluster.clock()), connection.style)
     else:
-        plain.line(all_fine(snapshot, key), connection.style)
-    names = sorted({name for entry in entries if entry.diagnosis for name in entry.diagnosis.inaccessible})
+        _print(entries, key, members, RenderContext(cluster.snapshot, cluster.clock()), connection.style)
+    names = sorted({name for entry in (*entries, *members) if entry.findings for name in entry.findings.inaccessible})
     if names:
         plain.flush()
         how = "allow more time with --timeout 10, or use --via-swarm" if connection.settings.ssh else "turn on SSH"
@@ -97,6 +105,29 @@ async def _examine_exits(cluster: Cluster, id: str, limit: float) -> None:
                 await wait_for_change(cluster, _RECHECK_INTERVAL)
 
 
+async def _with_containers(
+    cluster: Cluster,
+    key: Key | None,
+    entries: list[WhyEntry],
+    kinds: frozenset[Kind],
+    limit: float | None,
+    *,
+    reads_data: bool,
+) -> list[WhyEntry]:
+    """Diagnoses the entries, and meanwhile adds what the lists of containers show."""
+
+    def is_late(entry: WhyEntry) -> bool:
+        return bool(entry.check) or entry.key.kind is Kind.CONTAINER
+
+    async def late() -> list[WhyEntry]:
+        await _read_containers(cluster, kinds, limit or CONNECT_LIMIT)
+        return await diagnosed(cluster, [*filter(is_late, why_entries(cluster.snapshot, key, cluster.clock()))], limit)
+
+    early = diagnosed(cluster, [each for each in entries if not is_late(each)], limit, reads_data=reads_data)
+    found = [each for part in await asyncio.gather(early, late()) for each in part]
+    return [each for each in found if each.key == key] + worst_first([each for each in found if each.key != key])
+
+
 async def _read_containers(cluster: Cluster, kinds: frozenset[Kind], limit: float) -> None:
     """Standalone containers use addresses and ports too, and may be unhealthy."""
     kinds |= {Kind.CONTAINER}
@@ -105,18 +136,54 @@ async def _read_containers(cluster: Cluster, kinds: frozenset[Kind], limit: floa
         await settle(cluster, RequiredData(kinds, everywhere=True), limit)
 
 
-def _resolve(snapshot: Snapshot, name: str) -> Key:
-    key = find(snapshot, name, (Kind.SERVICE, Kind.STACK, Kind.NODE))
-    if isinstance(key, Key):
+async def _resolve(cluster: Cluster, name: str, kinds: frozenset[Kind], timeout: float, limit: float | None) -> Key:
+    """Lists the containers only if the swarm has nothing of that name."""
+    if not cluster.snapshot.manager_problem and (key := _in_swarm(cluster.snapshot, name)):
+        return key
+    cluster.watch(Interest(kinds | {Kind.CONTAINER}))
+    await settle(cluster, RequiredData(kinds | {Kind.CONTAINER}), timeout)
+    await _read_containers(cluster, kinds, limit or CONNECT_LIMIT)
+    if key := _of_containers(cluster.snapshot, name):
+        return key
+    if is_standalone(cluster.snapshot):
+        raise UsageError(str(find(cluster.snapshot, name, (Kind.CONTAINER, Kind.PROJECT))))
+    snapshot = (await settle(cluster, RequiredData(kinds, required=kinds), timeout)).snapshot
+    if key := _in_swarm(snapshot, name):
+        return key
+    raise UsageError(str(find(snapshot, name, (*_OF_SWARM, Kind.CONTAINER))))
+
+
+def _in_swarm(snapshot: Snapshot, name: str) -> Key | None:
+    if isinstance(key := resolved(snapshot, name, _OF_SWARM), Key):
         return key
     services = services_shortened_to(snapshot, name)
-    if len(services) != 1:
-        raise UsageError(f"{name} is in several stacks: {listing(sorted(services))}." if services else key)
-    return services.popitem()[1]
+    if len(services) > 1:
+        raise UsageError(f"{name} is in several stacks: {listing(sorted(services))}.")
+    return next(iter(services.values()), None)
 
 
-def _print(entries: Sequence[WhyEntry], ctx: RenderContext, style: plain.Style) -> None:
+def _of_containers(snapshot: Snapshot, name: str) -> Key | None:
+    """Also takes a Compose project, or one of its services. A task's container stands for its service."""
+    key = resolved(snapshot, name, (Kind.CONTAINER,))
+    if isinstance(key, Key):
+        container = snapshot.containers[key.id]
+        if not container.task_id:
+            return key
+        return Key(Kind.SERVICE, container.service_id) if container.service_id in snapshot.services else None
+    if project := by_project(snapshot.containers.values()).get(name):
+        return project.key
+    named = [each for each in snapshot.containers.values() if each.project and service_of(each) == name]
+    if named[1:]:
+        raise UsageError(f"{name} has several containers: {listing(sorted(each.name for each in named))}.")
+    return named[0].key if named else None
+
+
+def _print(
+    entries: Sequence[WhyEntry], key: Key | None, members: Sequence[WhyEntry], ctx: RenderContext, style: plain.Style
+) -> None:
     sheet = WhySheet(ctx, style.width or _UNWRAPPED, wraps_commands=False)
+    if not entries:
+        sheet.all_fine(key, members)
     first: dict[str, WhyEntry] = {}
     for entry in entries:
         if entry.sentence and (same := first.setdefault(entry.sentence, entry)) is not entry:
@@ -153,5 +220,7 @@ def _record(entry: WhyEntry) -> dict[str, Json]:
         "advice": diagnosis.explanation.advice if diagnosis else "",
         "compose": [*entry.compose],
         "changes": [*diagnosis.changes] if diagnosis else [],
-        "unchecked": [*diagnosis.unchecked] if diagnosis else [],
+        "unchecked": [*entry.findings.unchecked] if entry.findings else [],
+        "checked": [*entry.examination.checked] if entry.examination else [],
+        "noticed": [*entry.examination.doubts] if entry.examination else [],
     }

@@ -256,7 +256,7 @@ PAGES = (
     ViewSpec("yaml", "all fields of an object", kinds=_ALL_KINDS),
     ViewSpec("logs", "log of a container, task or service", kinds="service task container"),
     ViewSpec("trace", "every hop from source to destination", kinds="node service task container"),
-    ViewSpec("why", "cause of a failure or pending task", kinds="node service task"),
+    ViewSpec("why", "cause of a failure or pending task", kinds="node service task container"),
     ViewSpec("all", "command output of all replicas or nodes", kinds="service"),
     ViewSpec("reach", "SSH connection and settings of a node", kinds="node"),
     ViewSpec("join", "machines to add to the swarm"),

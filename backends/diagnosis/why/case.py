@@ -1,4 +1,4 @@
-"""What the rules know about one service that is not healthy."""
+"""What the rules know about one service."""
 
 from __future__ import annotations
 
@@ -6,21 +6,33 @@ import base64
 import logging
 import posixpath
 import re
+import textwrap
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, cast
+from typing import Any, ClassVar, cast
 
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.queries import ContainerFile, FileQuery, InspectQuery, LogQuery, Query
+from backends.diagnosis.why.log.errors import final_errors, first_error
+from backends.diagnosis.why.log.records import MAX_LINE, LogRecord, records
+from backends.diagnosis.why.queries import ContainerFile, FileQuery, InspectQuery, LogQuery, Query, TimedLogQuery
 from backends.model import Healthcheck, Kind, Service, Snapshot, Task
 from backends.model.spec import Spec, nested
 from backends.state.evaluation import services_health
 from backends.state.exits import lifetime
 from backends.state.health_checks import START_AND_STOP, effective_check, lasted_until_unhealthy
 from backends.state.relations import relations
+from backends.state.secrets import service_secrets
 from backends.state.service_health import ServiceHealth
+from backends.util.redaction import redacted_text
+
+#: How Swarm begins the error of a task whose program has failed.
+NON_ZERO_EXIT = "task: non-zero exit"
+#: Characters of an error that a sentence quotes.
+_MAX_QUOTE = 300
+#: Seconds after which a task counts as a healthy run.
+_HEALTHY_RUN = 60.0
 
 
 @dataclass(frozen=True)
@@ -53,6 +65,11 @@ class Case:
     """Applies all rules, to the case of a service that this one needs."""
     borrows_image: bool = True
     failed_rules: list[str] = field(default_factory=list)
+    is_examined: bool = False
+    """True if Swarm sees no problem, and the question is whether the running ``task`` works."""
+
+    in_swarm: ClassVar[bool] = True
+    """False for a standalone container, which is presented as a service."""
 
     def ask[T](self, query: Query[T]) -> T | None:
         """Returns ``None`` if the answer is not known, or not yet."""
@@ -71,6 +88,16 @@ class Case:
     def node(self) -> str:
         """The name of the task's node, as ``Fix.on`` expects it."""
         return relations(self.snapshot).node_names.get(self.task.node_id, "")
+
+    @property
+    def noun(self) -> str:
+        return "task" if self.in_swarm else "container"
+
+    @property
+    def node_time(self) -> float:
+        """``now`` by the clock of the task's node. ``now`` itself follows the clock that is furthest ahead."""
+        clocks = {id: clock.significant for id, clock in self.snapshot.clocks.items()}
+        return self.now - max(clocks.values(), default=0.0) + clocks.get(self.task.node_id, 0.0)
 
     @property
     def inspected(self) -> Spec:
@@ -97,16 +124,63 @@ class Case:
             image = self.ask(replace(query, node_id=self.snapshot.node_id))
         return image or {}
 
+    def _log_of[T](self, task: Task, query_of: Callable[[str, Kind, str], Query[T]]) -> T | None:
+        node = self.snapshot.nodes.get(task.node_id)
+        if not task.container_id or node is None or node.state != "ready":  # a manager would wait for the node
+            return None
+        query = query_of("", Kind.TASK, task.id)
+        if (lines := self.ask(query)) is not None or query not in self.answers:
+            return lines
+        return self.ask(query_of(node.id, Kind.CONTAINER, task.container_id))
+
+    @cached_property
+    def timed_log(self) -> tuple[tuple[float | None, str], ...] | None:
+        """The task's last log lines in full, oldest first; ``None`` if unknown. Only an examination has the times."""
+        if self.is_examined:
+            return self._log_of(self.task, TimedLogQuery)
+        lines = self._log_of(self.task, LogQuery)
+        return None if lines is None else tuple((None, text) for text in lines)
+
     @cached_property
     def log(self) -> tuple[str, ...]:
         """The task's last log lines, oldest first."""
-        node = self.snapshot.nodes.get(self.task.node_id)
-        if not self.task.container_id or node is None or node.state != "ready":  # a manager would wait for the node
-            return ()
-        query = LogQuery("", Kind.TASK, self.task.id)
-        if (lines := self.ask(query)) is not None or query not in self.answers:
-            return lines or ()
-        return self.ask(LogQuery(node.id, Kind.CONTAINER, self.task.container_id)) or ()
+        return tuple(text[:MAX_LINE] for _, text in self.timed_log or ())
+
+    @cached_property
+    def records(self) -> tuple[LogRecord, ...]:
+        log = self.timed_log or ()
+        return records([text for _, text in log], [time for time, _ in log])
+
+    @cached_property
+    def usual_errors(self) -> frozenset[str]:
+        """The templates of a healthy task's records. They are read only if there are errors to choose from."""
+        if not final_errors(self.records)[1:]:
+            return frozenset()
+        tasks = [task for task in relations(self.snapshot).tasks_of(self.service.id) if self._was_healthy(task)]
+        latest = max(tasks, key=lambda task: task.created or 0.0, default=None)
+        lines = self._log_of(latest, LogQuery) if latest else None
+        return frozenset(record.template for record in records(lines or ()))
+
+    def _was_healthy(self, task: Task) -> bool:
+        end = self.now if task.is_up else task.since if task.state == "shutdown" and not task.error else None
+        start = task.since if task.is_up else task.created
+        if start is None or end is None or task.id == self.task.id:
+            return False
+        return end - start > max(_HEALTHY_RUN, 2 * self.lifetime(self.task))
+
+    @cached_property
+    def error(self) -> LogRecord | None:
+        """The record that says best why the task ended."""
+        return first_error(self.records, self.usual_errors)
+
+    def record_with(self, line: str) -> LogRecord:
+        """Returns the newest record that has one of ``LogRecord.lines``."""
+        return next(record for record in reversed(self.records) if line in record.lines)
+
+    def quote(self, text: str) -> str:
+        """Masks before it shortens, since a part of a secret would not be recognized."""
+        safe = redacted_text(service_secrets(self.service, self.snapshot).text(text))
+        return textwrap.shorten(safe, _MAX_QUOTE, placeholder="…").removesuffix(".")
 
     def logged(self, pattern: str) -> re.Match[str] | None:
         """Returns the match in the newest log line that has one."""
@@ -172,6 +246,10 @@ class Case:
             return self.now - task.since > (check.interval if is_repeat else first) + START_AND_STOP
         return task.state == "complete" and lasted_until_unhealthy(check, self.lifetime(task))
 
+    @property
+    def was_oom_killed(self) -> bool:
+        return bool(nested(self.container, "State", "OOMKilled"))
+
     def lifetime(self, task: Task) -> float:
         return lifetime(self.service, task, relations(self.snapshot).tasks_of(task.service_id))
 
@@ -186,7 +264,7 @@ class Case:
         """Returns the case of a service that this one needs."""
         health = services_health(self.snapshot, self.now)[other.id]
         task, dependents = health.culprit or Task(id=""), (*self.dependents, self.service.id)
-        return replace(self, service=other, health=health, task=task, dependents=dependents)
+        return replace(self, service=other, health=health, task=task, dependents=dependents, is_examined=False)
 
     def update(self, *flags: str | int, placeholders: tuple[str, ...] = ()) -> Fix:
         """Returns ``docker service update`` for this service."""

@@ -19,6 +19,8 @@ class TaskStage(StrEnum):
     PROGRAM = "program"
     """The first seconds of the process."""
     HEALTH = "health"
+    RUNNING = "running"
+    """Docker sees no problem, but the program does not work."""
     UPDATE = "update"
 
 
@@ -696,6 +698,28 @@ class ServiceCause(StrEnum):
         "finishes", TaskStage.PROGRAM, "Exit 0, again and again.", "None.", "Restarts only on failure."
     )
 
+    DATA_DAMAGED = ServiceCauseSpec(
+        "data-damaged",
+        TaskStage.PROGRAM,
+        "`Bad file format`, `could not locate a valid checkpoint record`",
+        "None.",
+        "Says how to restore or repair the data.",
+    )
+    PROGRAM_LIMIT = ServiceCauseSpec(
+        "program-limit",
+        TaskStage.PROGRAM,
+        "`too many clients`, `WORKER TIMEOUT`",
+        "None.",
+        "Names the program's own setting, and where it is set.",
+    )
+    PROGRAM_SETUP = ServiceCauseSpec(
+        "program-setup",
+        TaskStage.PROGRAM,
+        "Another well-known error, such as `UnsupportedClassVersionError`.",
+        "None.",
+        "Says what to change.",
+    )
+
     # Names and ports that the program cannot reach
     NO_SHARED_NETWORK = ServiceCauseSpec(
         "no-shared-network", TaskStage.PROGRAM, "A service's name does not resolve.", "Both specs.", "Adds the network."
@@ -849,6 +873,50 @@ class ServiceCause(StrEnum):
         "`unhealthy container`.",
         "The check's output.",
         "Rolls back.",
+    )
+
+    # Running, but not working
+    PORT_CLOSED = ServiceCauseSpec(
+        "port-closed",
+        TaskStage.RUNNING,
+        "A published or routed port refuses connections.",
+        "The sockets.",
+        "Leads the port to the one on which the program listens.",
+    )
+    ON_LOOPBACK = ServiceCauseSpec(
+        "on-loopback",
+        TaskStage.RUNNING,
+        "The program answers only inside its container.",
+        "The sockets.",
+        "Binds it to 0.0.0.0.",
+    )
+    CACHED_ADDRESS = ServiceCauseSpec(
+        "cached-address",
+        TaskStage.RUNNING,
+        "A proxy fails since its upstream was updated.",
+        "The address is that of an ended task.",
+        "Restarts the client.",
+    )
+    MEMORY_NEAR_LIMIT = ServiceCauseSpec(
+        "memory-near-limit",
+        TaskStage.RUNNING,
+        "None yet, or slow responses.",
+        "It uses 90% of its limit, without cached files.",
+        "Raises the limit.",
+    )
+    CPU_THROTTLED = ServiceCauseSpec(
+        "cpu-throttled",
+        TaskStage.RUNNING,
+        "Slow responses.",
+        "Its limit has stopped it in half of its active time, and still does.",
+        "Raises the limit.",
+    )
+    REPEATED_ERROR = ServiceCauseSpec(
+        "repeated-error",
+        TaskStage.RUNNING,
+        "Any other error that keeps repeating in the log.",
+        "None.",
+        "None. The error is quoted.",
     )
 
     # Updates and restarts

@@ -6,19 +6,18 @@ from dataclasses import replace
 
 from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixTarget
-from backends.diagnosis.why.case import Case, Unanswered, internal_error
+from backends.diagnosis.why.case import NON_ZERO_EXIT, Case, Unanswered, internal_error
 from backends.diagnosis.why.causes import ServiceCause, TaskStage
 from backends.diagnosis.why.diagnosis import Diagnosis, Explanation, joined_advice
-from backends.diagnosis.why.explain import explain
+from backends.diagnosis.why.explain import examine, explain
 from backends.diagnosis.why.last_change import LastChange, as_attempted, last_change, own_update, repeated
-from backends.diagnosis.why.stages.program.log import error_line, excerpt
+from backends.diagnosis.why.log.errors import excerpt
 from backends.diagnosis.why.stages.program.settings import empty_variables
 from backends.state.secrets import service_secrets
 from backends.state.service_health import Problem
 from backends.util.redaction import HIDDEN, SecretValues, redacted_text, secrets_of
 from backends.util.wording import listing
 
-_MAX_QUOTE = 160
 #: Why Swarm makes no further attempt, even if the cause is gone.
 _GIVEN_UP = {
     Problem.ATTEMPTS_USED_UP: "its restart attempts are used up, so Swarm does not try again",
@@ -39,10 +38,10 @@ _STAGE_OF_STATE = {
 
 def diagnose(case: Case) -> Diagnosis:
     try:
-        return _diagnose(case)
+        return _examined(case) if case.is_examined else _diagnose(case)
     except Exception as error:
         service, stage = case.service, _STAGE_OF_STATE.get(case.task.state, TaskStage.PROGRAM)
-        bare = Diagnosis(service.key, service.name, case.health.state, stage, _unexplained(case, ()), case.task.id)
+        bare = Diagnosis(service.key, service.name, case.health.state, stage, _bare(case), case.task.id)
         return replace(bare, unchecked=(f"Could not find the cause: {internal_error(error)}",), version=service.version)
 
 
@@ -53,8 +52,8 @@ def _diagnose(case: Case) -> Diagnosis:
     if problem is Problem.ROLLED_BACK:
         case = as_attempted(case)
         secrets |= secrets_of(case.service)
-    log = tuple(_safe(text, secrets) for text in excerpt(case.log))
-    explanation = explain(case) or _unexplained(case, log)
+    log = tuple(_safe(text, secrets) for text in excerpt(case.log, case.error))
+    explanation = explain(case) or _unexplained(case)
     explanation = replace(explanation, advice=_safe(explanation.advice, secrets))  # before it may quote a placeholder
     if explanation.cause is ServiceCause.LOG_DRIVER:  # a ``Service`` lacks the driver's options
         secrets |= secrets_of(case.task_spec)
@@ -67,7 +66,7 @@ def _diagnose(case: Case) -> Diagnosis:
         )
     elif case.is_dropped:
         explanation, retry = _with_retry(case, explanation)
-    if case.service.stack and (fix := explanation.fix).adds_group:
+    if case.in_swarm and case.service.stack and (fix := explanation.fix).adds_group:
         warning = f"{fix.warning} A stack file cannot express --group-add, so the next deploy undoes this fix."
         explanation = replace(explanation, fix=fix.warned(warning.strip()))
     explanation = _with_fix(explanation, explanation.fix, case)
@@ -103,9 +102,41 @@ def _diagnose(case: Case) -> Diagnosis:
     )
 
 
+def _examined(case: Case) -> Diagnosis:
+    """The explanation is ``UNEXPLAINED`` if no check has found a problem."""
+    results, secrets = examine(case), service_secrets(case.service, case.snapshot)
+    problems = sorted((one.problem for one in results if one.problem), key=_vagueness)
+    explanation = _with_fix(problems[0], problems[0].fix, case) if problems else _bare(case)
+    others = (one.sentence for one in problems if one.cause not in (explanation.cause, ServiceCause.REPEATED_ERROR))
+    unchecked, inaccessible = _unchecked(case)
+
+    def safe(*texts: str) -> tuple[str, ...]:
+        return tuple(_safe(text, secrets) for text in texts if text)
+
+    return Diagnosis(
+        case.service.key,
+        case.service.name,
+        case.health.state,
+        TaskStage.RUNNING,
+        _redacted(replace(explanation, advice=_safe(explanation.advice, secrets)), secrets),
+        case.task.id,
+        case.node,
+        log=safe(*excerpt(case.log)) if problems else (),
+        unchecked=safe(*unchecked, *(one.unknown for one in results)),
+        inaccessible=inaccessible,
+        version=case.service.version,
+        checked=safe(*(one.in_order for one in results)),
+        doubts=safe(*others, *(text for one in results for text in one.doubts)),
+    )
+
+
+def _vagueness(explanation: Explanation) -> tuple[bool, bool]:
+    return not explanation.confirmed, explanation.cause in (ServiceCause.REPEATED_ERROR, ServiceCause.UNREACHABLE)
+
+
 def _with_fix(explanation: Explanation, fix: Fix, case: Case) -> Explanation:
     """A fix that endangers data becomes advice."""
-    checked = keeping_data(fix, case.snapshot)
+    checked = keeping_data(fix, case.snapshot) if case.in_swarm else fix
     advice = joined_advice(explanation.advice, checked.warning) if fix and not checked else explanation.advice
     return replace(explanation, fix=checked, advice=advice)
 
@@ -127,19 +158,22 @@ def _lacks_failed_task(case: Case) -> bool:
     return case.health.problem is Problem.ROLLED_BACK and not case.task.id
 
 
-def _unexplained(case: Case, log: tuple[str, ...]) -> Explanation:
+def _bare(case: Case) -> Explanation:
+    return Explanation(ServiceCause.UNEXPLAINED, case.task.error or case.health.reason)
+
+
+def _unexplained(case: Case) -> Explanation:
     if _lacks_failed_task(case):
         return Explanation(ServiceCause.UNEXPLAINED, "the task that failed is no longer known")
-    task = case.task
-    message = task.error or case.health.reason
-    if task.state == "complete" or task.error.startswith("task: non-zero exit"):
-        message = f"the program exits with code {task.exit_code or 0}"
-        if log:
-            last = error_line(log)
-            message += f" after logging: {last.strip()[:_MAX_QUOTE]}{'…' * (len(last.strip()) > _MAX_QUOTE)}"
-        if empty := empty_variables(case):
-            return Explanation(ServiceCause.UNEXPLAINED, message, (f"empty variables: {listing(empty)}",))
-    return Explanation(ServiceCause.UNEXPLAINED, message)
+    task, error = case.task, case.error
+    if task.state != "complete" and not task.error.startswith(NON_ZERO_EXIT):
+        return _bare(case)
+    is_known = task.exit_code is not None or task.state == "complete"
+    message = "the program exits" + f" with code {task.exit_code or 0}" * is_known
+    message += f" after logging: {case.quote(error.summary)}" if error else ""
+    evidence = (f"empty variables: {listing(empty)}",) if (empty := empty_variables(case)) else ()
+    advice = f"The program suggests: {case.quote(error.hint)}." if error and error.hint else ""
+    return Explanation(ServiceCause.UNEXPLAINED, message, evidence, advice=advice)
 
 
 def _with_retry(case: Case, explanation: Explanation) -> tuple[Explanation, Fix]:
@@ -185,10 +219,12 @@ def _safe(text: str, secrets: SecretValues) -> str:
 
 
 def _redacted(explanation: Explanation, secrets: SecretValues) -> Explanation:
+    is_quoted = not explanation.quote or explanation.quote in explanation.message
+    evidence = ("" if is_quoted else f"it logs: {explanation.quote}", *explanation.evidence)
     return replace(
         explanation,
         message=_safe(explanation.message, secrets),
-        evidence=tuple(_safe(text, secrets) for text in explanation.evidence if text),
+        evidence=tuple(_safe(text, secrets) for text in evidence if text),
         advice=secrets.text(explanation.advice),
         fix=_without_secrets(explanation.fix, secrets),
     )

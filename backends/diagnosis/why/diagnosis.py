@@ -31,6 +31,8 @@ class Explanation:
     """What to do besides or instead of ``fix``, such as how to rebuild the image."""
     confirmed: bool = False
     """Whether something other than the program's own message shows the cause."""
+    quote: str = ""
+    """The error in the log from which the rule has started."""
 
     @property
     def sentence(self) -> str:
@@ -40,7 +42,7 @@ class Explanation:
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """Why a service or node is not healthy. Secrets are redacted."""
+    """Why a service, container or node is not healthy. Secrets are redacted."""
 
     key: Key
     name: str
@@ -63,6 +65,12 @@ class Diagnosis:
     version: int = 0
     accept: Fix = NO_FIX
     """Declares the copies of the data that are in use current, instead of returning to another."""
+    checked: tuple[str, ...] = ()
+    """What the examination of a running task has found in order."""
+    doubts: tuple[str, ...] = ()
+    """What it has noticed besides the cause, or without being sure that it is a problem."""
+    compose: tuple[str, ...] = ()
+    """For a container of a Compose project, the fix as a change to its file."""
 
     @property
     def known(self) -> KnownCause:

@@ -17,13 +17,16 @@ from backends.diagnosis.why.stages import (
     mounts,
     networks,
     program,
+    running,
     scheduling,
     start,
     update,
 )
+from backends.diagnosis.why.stages.running.result import CheckResult
 from backends.model import Kind
 
-_STAGES = (allocation, scheduling, image, mounts, networks, start, executable, dependencies, program, health, update)
+_CONTAINER_STAGES = (mounts, networks, start, executable, dependencies, program, health)
+_STAGES = (allocation, scheduling, image, *_CONTAINER_STAGES, update)
 #: What remains if no other rule finds anything.
 _GENERIC = (ServiceCause.CHECK_FAILS, ServiceCause.NOT_RESTARTED, ServiceCause.ONE_SHOT_UPDATE)
 
@@ -41,11 +44,23 @@ def explain(case: Case) -> Explanation | None:
     return best
 
 
+def examine(case: Case) -> list[CheckResult]:
+    """Applies the checks for a running task."""
+    case, results = replace(case, explain=explain), []
+    for check in running.CHECKS:
+        try:
+            results.append(check(case))
+        except Exception as error:
+            case.failed_rules.append(f"Could not complete one check: {internal_error(error)}")
+    return results
+
+
 def _best(case: Case) -> Explanation | None:
     """Returns the first confirmed explanation, or else the first probable one."""
     case = replace(case, explain=explain)
     probable: Explanation | None = None
-    for rules in (update.FIRST_RULES, *(stage.RULES for stage in _STAGES)):
+    first, stages = (update.FIRST_RULES, _STAGES) if case.in_swarm else ((), _CONTAINER_STAGES)
+    for rules in (first, *(stage.RULES for stage in stages)):
         for rule in rules:
             try:
                 explanation: Explanation | None = rule(case)

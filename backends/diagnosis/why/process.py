@@ -9,12 +9,22 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from backends.diagnosis.why.case import Case
+from backends.diagnosis.why.usage import UsersQuery
 from backends.model import MountSpec, Service, Task
 from backends.model.spec import Spec, mapping
 from backends.state.relations import relations
 from backends.util.wording import short_image
 
 SHELLS = ("sh", "bash", "ash", "dash", "zsh")
+_USER_CHANGE = re.compile(r"(?m)(?:\b(?:gosu|su-exec) +|--(?:user|reuid)[= ]|^[ \t]*user[ \t=]+)([a-z_][\w-]*)")
+#: The programs that leave root without being told to, and the accounts that they take.
+_USUAL_ACCOUNTS = (
+    ("mosquitto", "mosquitto"),
+    ("nginx", "nginx"),
+    ("nginx", "nobody"),
+    ("php-fpm", "www-data"),
+    ("apache2", "www-data"),
+)
 
 
 class AttachedFile(NamedTuple):
@@ -54,15 +64,33 @@ def text_of(case: Case, path: str) -> str:
 
 
 def user_ids(case: Case) -> tuple[int | None, int]:
-    """Returns the UID, if known, and the GID. The entry point of `postgres` and the like leaves root for that user."""
+    """Returns the UID, if known, and the GID. Many programs start as root, and then change their user."""
     user, _, group = (case.service.user or case.config.get("User") or "").partition(":")
     accounts = re.findall(r"(?m)^([^:\n]+):[^:\n]*:(\d+):(\d+)", text_of(case, "/etc/passwd"))
+    if not user and case.is_examined:
+        users = case.ask(UsersQuery(case.task.node_id, case.task.container_id)) or ()
+        if ids := next((ids for ids in users if ids[0]), None):
+            return ids
     if not user:
         words = re.findall("[a-z]+", short_image(case.service.image).replace("mariadb", "mysql"))
         user = environment(case).get("PUID") or next((name for name, _, _ in accounts if name in words), "")
+        user = user or _user_after_root(case, [name for name, uid, _ in accounts if int(uid)])
     accounts.append(("nobody", "65534", "65534"))
     uid, gid = next((account[1:] for account in accounts if user in account[:2]), (user, "0"))
     return int(uid) if uid.isdecimal() else None, int(group if group.isdecimal() else gid)
+
+
+def _user_after_root(case: Case, accounts: Sequence[str]) -> str:
+    """Looks in the command, the script that it runs and the configs, and then for the program's usual account."""
+    words = command(case)
+    if not accounts or not words:
+        return ""
+    script = text_of(case, words[0] if "/" in words[0] else f"/usr/local/bin/{words[0]}")
+    configs = (text_of(case, path) for path, file in attached_files(case).items() if file.kind == "config")
+    text = "\n".join((" ".join(words), script if script.startswith("#!") else "", *configs))
+    programs = (posixpath.basename(word) for word in " ".join(words).split())
+    usual = (name for program in programs for start, name in _USUAL_ACCOUNTS if program.startswith(start))
+    return next((name for name in (*_USER_CHANGE.findall(text), *usual) if name in accounts), "")
 
 
 def rivals(case: Case, service: Service) -> list[Task]:
@@ -85,7 +113,8 @@ def rivals(case: Case, service: Service) -> list[Task]:
 def unknown_holder(case: Case, command: str) -> str:
     """Returns the advice for a lock or port whose holder is unknown, and so may be the service itself."""
     own = "If its own task is the holder, leave that running, and update with --update-order stop-first."
-    return f"{own} To find the holder, run on {case.node}: {command}"
+    finding = f"To find the holder, run on {case.node}: {command}"
+    return f"{own} {finding}" if case.in_swarm else finding
 
 
 def is_listed(capability: str, capabilities: Sequence[str]) -> bool:

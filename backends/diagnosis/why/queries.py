@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import json
 import tarfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, BinaryIO, ClassVar, cast
 
 from backends.change.cli.credentials import registry_auth
@@ -17,6 +17,7 @@ from backends.change.steps import Recorder
 from backends.diagnosis.faults.view import NetworkState
 from backends.model import Container, Key, Kind, Network, Secret
 from backends.model.api import ENGINE, Capability, LogOptions
+from backends.model.container import STAYS_UP
 from backends.model.spec import Spec, nested
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.listeners import listeners, tables_on_node
@@ -25,10 +26,13 @@ from backends.util import quoting
 from backends.util.errors import BackendError, NotFound
 from backends.util.escapes import last_state, strip
 
-_LOG_LINES, _MAX_LINE = 150, 1000
+#: A stack trace may have hundreds of lines, or be one long line of JSON.
+_LOG_LINES, _MAX_LINE = 400, 16_000
 _MAX_CONTENT = 16_384
 #: Seconds to wait for a TCP connection.
 _PORT_TIMEOUT = 0.5
+#: Seconds to wait for past events, whose end the engine does not mark.
+_BACKLOG_TIMEOUT = 1.0
 #: The addresses that each TCP port is bound to.
 Bindings = dict[int, tuple[str, ...]]
 
@@ -82,11 +86,55 @@ class LogQuery(Query[tuple[str, ...]]):
     subject = "its log"
 
     async def fetch(self, cluster: Cluster) -> tuple[str, ...]:
+        return tuple(text for _, text in await TimedLogQuery(self.node_id, self.kind, self.id).fetch(cluster))
+
+
+@dataclass(frozen=True)
+class TimedLogQuery(Query[tuple[tuple[float | None, str], ...]]):
+    """Like ``LogQuery``, with the time of each line by its node's clock."""
+
+    kind: Kind
+    id: str
+
+    subject = "its log"
+
+    async def fetch(self, cluster: Cluster) -> tuple[tuple[float | None, str], ...]:
         source = await cluster.engine_at(self.node_id) if self.node_id else cluster
         async with source.logs(Key(self.kind, self.id), LogOptions(follow=False, tail=_LOG_LINES)) as batches:
-            lines = [line.text async for batch in batches for line in batch.lines if line.stream != ENGINE]
-        plain = (strip(last_state(text[:_MAX_LINE])) for text in lines[-_LOG_LINES:])
-        return tuple(text for text in plain if text.strip())
+            lines = [line async for batch in batches for line in batch.lines if line.stream != ENGINE]
+        plain = ((line.time, strip(last_state(line.text[:_MAX_LINE]))) for line in lines[-_LOG_LINES:])
+        return tuple((time, text) for time, text in plain if text.strip())
+
+
+@dataclass(frozen=True)
+class LastRun:
+    started: float | None = None
+    exit_code: int | None = None
+    was_oom_killed: bool = False
+
+
+@dataclass(frozen=True)
+class LastRunQuery(Query[LastRun]):
+    """The run of a container that ended at ``finished``. After a restart, only the engine's last events tell."""
+
+    container_id: str
+    finished: float
+
+    subject = "its last exit"
+
+    async def fetch(self, cluster: Cluster) -> LastRun:
+        engine, run = await cluster.engine_at(self.node_id), LastRun()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_BACKLOG_TIMEOUT), engine.events(self.finished - STAYS_UP) as batches:
+                async for event in (one async for batch in batches for one in batch if one.id == self.container_id):
+                    if event.action == "start":
+                        run = LastRun(event.time)
+                    elif event.action == "oom":
+                        run = replace(run, was_oom_killed=True)
+                    elif event.action == "die" and event.time >= self.finished - 0.05:
+                        code = event.attributes.get("exitCode", "")
+                        return replace(run, exit_code=int(code) if code.isdecimal() else None)
+        return LastRun()
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Selects what ``why`` reports about a service, stack, node or the whole swarm, and has it diagnosed."""
+"""Selects what ``why`` reports about a service, container, stack, node or the swarm, and has it diagnosed."""
 
 from __future__ import annotations
 
@@ -8,20 +8,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from backends.diagnosis.fix import NO_FIX, Fix
-from backends.diagnosis.why.causes import ServiceCause
+from backends.diagnosis.why.causes import ServiceCause, TaskStage
 from backends.diagnosis.why.diagnosis import Diagnosis
 from backends.diagnosis.why.left_data import diagnose_data
 from backends.diagnosis.why.nodes import diagnose_node
-from backends.diagnosis.why.run import CONNECT_LIMIT, diagnose_services
-from backends.model import Key, Kind, Service, Snapshot, Task
+from backends.diagnosis.why.run import CONNECT_LIMIT, diagnose_containers, diagnose_services, examine_services
+from backends.model import Container, Key, Kind, Service, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.advice import advised_update
 from backends.state.data.problems import data_problems
 from backends.state.evaluation import services_health
 from backends.state.exits import SCHEDULE_DELAY
 from backends.state.findings import Finding, findings
-from backends.state.health import node_health
+from backends.state.health import container_health, node_health
 from backends.state.known_causes import has_problem, service_cause
+from backends.state.projects import by_project
 from backends.state.relations import relations
 from backends.state.severity import rank, severity
 from backends.state.slots import FAILURE_WINDOW, Problem
@@ -30,6 +31,8 @@ from backends.util.wording import duration
 
 #: Seconds for the Compose lines of all fixes. The first few are worth waiting for a slow manager.
 _COMPOSE_LIMIT, _FIRST_FIXES, _FIRST_FIXES_LIMIT = 0.5, 10, 5.0
+#: The services or containers to examine of one stack or project.
+MAX_EXAMINED = 20
 _ORDER = {Kind.SERVICE: 1, Kind.CONTAINER: 2}
 _STEPS = {
     "new": "waits for its addresses",
@@ -56,6 +59,24 @@ class WhyEntry:
     compose: tuple[str, ...] = ()
     is_rolled_back: bool = False
     may_still_run: bool = False
+    examination: Diagnosis | None = None
+    """What the checks of a running program have found. With a problem, it is ``diagnosis`` too."""
+
+    @property
+    def is_running(self) -> bool:
+        """Whether Docker sees no problem, so that only an examination can tell whether it works."""
+        return self.is_fine and self.state == "healthy" and not self.check
+
+    @property
+    def is_known_to_work(self) -> bool:
+        """Whether an examination could read all that it needs, and has found nothing doubtful."""
+        found = self.examination
+        return self.is_fine and found is not None and not (found.doubts or found.unchecked)
+
+    @property
+    def findings(self) -> Diagnosis | None:
+        """What was read about it, with or without a problem."""
+        return self.diagnosis or self.examination
 
     @property
     def is_fine(self) -> bool:
@@ -67,11 +88,21 @@ class WhyEntry:
         return self.diagnosis.explanation.fix if self.diagnosis else NO_FIX
 
     def explained(self, diagnosis: Diagnosis | None) -> WhyEntry:
-        if diagnosis is None or not (self.is_problem or diagnosis.explanation.cause is not ServiceCause.UNEXPLAINED):
+        if diagnosis is None:
             return self
-        sentence = diagnosis.explanation.sentence
+        has_cause, entry = diagnosis.explanation.cause is not ServiceCause.UNEXPLAINED, self
+        if diagnosis.stage is TaskStage.RUNNING and self.is_running:
+            entry = replace(self, examination=diagnosis, state="degraded" if has_cause else self.state)
+        if not (self.is_problem or has_cause or (diagnosis.error and self.key.kind is Kind.CONTAINER)):
+            return entry
+        is_stopped = self.state == "stopped" and self.key.kind is Kind.SERVICE
         return replace(
-            self, is_problem=self.state != "stopped", diagnosis=diagnosis, sentence=sentence, error=diagnosis.error
+            entry,
+            is_problem=not is_stopped,
+            diagnosis=diagnosis,
+            sentence=diagnosis.explanation.sentence,
+            error=diagnosis.error,
+            compose=diagnosis.compose,
         )
 
 
@@ -84,6 +115,9 @@ def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntr
         ports = (f for f in findings(snapshot, now) if f.check == "ports" and f.key == key)
         others = [*data, *map(_from_finding, ports)]
         return others if others and entry.is_fine else [entry, *others]
+    if key is not None and key.kind in (Kind.CONTAINER, Kind.PROJECT):
+        entries = _containers(snapshot, key, now)
+        return entries if key.kind is Kind.CONTAINER else worst_first([one for one in entries if not one.is_fine])
     own = [_node(snapshot, key.id)] if key is not None and key.id in snapshot.nodes else []
     services = (id for id, each in snapshot.services.items() if key is None or own or each.stack == key.id)
     entries = [entry for id in services if not (entry := _service(snapshot, id, now)).is_fine]
@@ -94,9 +128,41 @@ def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntr
     for f in findings(snapshot, now):
         if f.check == "nodes":
             entries += [_node(snapshot, f.key.id)] if key is None else []
+        elif f.check == "health" and not snapshot.containers[f.key.id].task_id:
+            is_included = key is None or snapshot.containers[f.key.id].node_id == key.id
+            entries += _containers(snapshot, f.key, now) if is_included else []
         elif f.check not in ("replicas", "updates", "data") and _concerns(f, key, snapshot):
             entries.append(_from_finding(f))
     return own + worst_first(entries + _data(snapshot, key, now))
+
+
+def running_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntry]:
+    """Returns what an examination of the named object covers: itself, or the members of a stack or project."""
+    if key is None:
+        return []
+    if key.kind is Kind.STACK:
+        entries = [_service(snapshot, one.id, now) for one in relations(snapshot).services_of_stack(key.id)]
+    elif key.kind is Kind.SERVICE:
+        entries = why_entries(snapshot, key, now)
+    else:
+        entries = _containers(snapshot, key, now)
+    return [entry for entry in entries if entry.is_running]
+
+
+def _containers(snapshot: Snapshot, key: Key, now: float) -> list[WhyEntry]:
+    members: Sequence[Container] = [snapshot.containers[key.id]] if key.id in snapshot.containers else []
+    if key.kind is Kind.PROJECT and (project := by_project(snapshot.containers.values()).get(key.id)):
+        members = project.containers
+    troubled = {f.key: f for f in findings(snapshot, now) if f.check == "health"}
+    return [_container(container, troubled.get(container.key)) for container in members]
+
+
+def _container(container: Container, finding: Finding | None) -> WhyEntry:
+    if finding is not None:
+        return WhyEntry(container.key, container.name, finding.state, finding.message, True)
+    health = container_health(container)
+    state = "healthy" if health.state == "running" else "stopped" if container.state == "created" else health.state
+    return WhyEntry(container.key, container.name, state, health.reason or container.state, state == "failed")
 
 
 def _concerns(finding: Finding, key: Key | None, snapshot: Snapshot) -> bool:
@@ -181,16 +247,20 @@ async def diagnosed(
     *,
     reads_data: bool = True,
 ) -> list[WhyEntry]:
-    """``limit`` replaces the default time limits, and ``task`` the choice of a task."""
+    """Also examines the entries that run. ``limit`` replaces the default time limits, and ``task`` the chosen task."""
     keys = [entry.key for entry in entries if not entry.check and (not entry.is_fine or entry.state == "stopped")]
     ids = [key.id for key in keys if key.kind is Kind.SERVICE]
-    services, nodes = await asyncio.gather(
+    running = [entry.key.id for entry in entries if entry.is_running and entry.key.kind is Kind.SERVICE]
+    containers = [entry.key.id for entry in entries if entry.key.kind is Kind.CONTAINER and not entry.check]
+    results = await asyncio.gather(
         diagnose_services(cluster, ids, task=task, limit=limit or CONNECT_LIMIT, reads_data=reads_data),
+        examine_services(cluster, running, limit=limit or CONNECT_LIMIT),
+        diagnose_containers(cluster, containers, limit=limit or CONNECT_LIMIT),
         asyncio.gather(
             *(diagnose_node(cluster, key.id, limit or CONNECT_LIMIT) for key in keys if key.kind is Kind.NODE)
         ),
     )
-    by_key = {each.key: each for each in (*services, *nodes) if each is not None}
+    by_key = {each.key: each for diagnoses in results for each in diagnoses if each is not None}
     result = [entry if entry.check else entry.explained(by_key.get(entry.key)) for entry in entries]
     in_stacks = {service.key for service in cluster.snapshot.services.values() if service.stack}
     if places := [at for at, entry in enumerate(result) if entry.fix and entry.key in in_stacks and not entry.check]:

@@ -157,9 +157,9 @@ def _quoted_log(past: Past, run: Sequence[Failure]) -> str:
     log = past.sources.last_lines.get(id) or past.sources.recorded.last_lines.get(id)
     if not log or run[-1].bare_exit_code in (None, _KILLED) or len(_by_reason(run)) > 1:
         return ""
-    from backends.diagnosis.why.stages.program.log import error_line, excerpt
+    from backends.diagnosis.why.log.errors import error_line
 
-    line = error_line(excerpt([text for text in map(strip, log) if text.strip()]))
+    line = error_line(list(map(strip, log)))
     return line and f": {line.strip()}"
 
 

@@ -1,4 +1,4 @@
-"""Page that explains why a service or node is not healthy, runs the fix, and watches the result."""
+"""Page that explains why a service, container or node does not work, runs the fix, and watches the result."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from backends.diagnosis.fix import NO_FIX, Fix
-from backends.diagnosis.why.report import WhyEntry, diagnosed, why_entries
+from backends.diagnosis.why.report import MAX_EXAMINED, WhyEntry, diagnosed, running_entries, why_entries, worst_first
 from backends.model import Key, Kind, Task
 from backends.model.api import Interest
 from backends.model.spec import as_object, nested
@@ -27,7 +27,7 @@ from tui.text.symbols import sym
 from tui.views.details.fix import result_lines
 from tui.views.details.objects import get
 from tui.views.details.sheet import spaced
-from tui.views.details.why import WhySheet, all_fine
+from tui.views.details.why import WhySheet
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.interest import ALWAYS
@@ -44,6 +44,11 @@ _PATIENT = 5.0
 _MAX_OTHERS, _MAX_OUTPUT = 30, 3
 
 
+def _may_have_failed(entry: WhyEntry) -> bool:
+    """The list of containers does not tell a stop from an OOM kill, or from a start that failed."""
+    return entry.key.kind is Kind.CONTAINER and not entry.is_running
+
+
 class WhyPage(FactsPage):
     """The subject is the last object of ``location.scope``, or else the swarm.
 
@@ -57,6 +62,8 @@ class WhyPage(FactsPage):
         super().__init__(location)
         self._reading, self._fixing, self._filling = TaskSlot(), TaskSlot(), TaskSlot()
         self._entries: list[WhyEntry] = []
+        self._examining, self._examine_at = TaskSlot(), 0.0
+        self._examined: dict[Key, WhyEntry] = {}
         self._subject_task: Task | None = None
         """Kept here, because Swarm soon forgets the tasks of a restart loop."""
         self._applied: dict[tuple[Key, int], tuple[str, ...]] = {}
@@ -79,6 +86,7 @@ class WhyPage(FactsPage):
         is_same = location.scope == self.location.scope
         task = ctx.snapshot.tasks.get(location.scope[-1].id) if location.scope else None
         self._applied = self._applied if is_same else {}
+        self._forget_examinations()
         self._subject_task = task or (self._subject_task if is_same else None)
         self._select(self._shown if is_same and self._shown and not self._shown.is_fine else None)
         super().open(location, ctx)
@@ -86,6 +94,11 @@ class WhyPage(FactsPage):
     def close(self) -> None:
         self._filling.cancel()
         self._reading.cancel()
+        self._examining.cancel()
+
+    def _forget_examinations(self, pause: float = 0.0) -> None:
+        self._examining.cancel()
+        self._examined, self._examine_at = {}, time.time() + pause
 
     @property
     def _subject(self) -> Key | None:
@@ -98,7 +111,9 @@ class WhyPage(FactsPage):
 
     @property
     def interest(self) -> Interest:
-        return Interest(ALWAYS | {Kind.TASK}, super().interest.services)
+        subject = self._subject
+        is_local = subject is None or subject.kind in (Kind.CONTAINER, Kind.PROJECT, Kind.NODE)
+        return Interest(ALWAYS | {Kind.TASK, *[Kind.CONTAINER] * is_local}, super().interest.services)
 
     @property
     def idle_actions(self) -> frozenset[str]:
@@ -144,8 +159,14 @@ class WhyPage(FactsPage):
     def _update(self, ctx: RenderContext) -> None:
         """Brings the shown entry up to date. It stays on screen when it recovers."""
         snapshot = ctx.snapshot
-        self._entries = why_entries(snapshot, self._subject, ctx.now)
-        own = why_entries(snapshot, self._shown.key, ctx.now) if self._shown else ()
+        running = running_entries(snapshot, self._subject, ctx.now)
+        self._examine_if_due(running, ctx)
+        self._entries = [self._with_examination(each, ctx) for each in why_entries(snapshot, self._subject, ctx.now)]
+        if self._subject is not None and self._subject.kind in (Kind.STACK, Kind.PROJECT):
+            members = (self._with_examination(each, ctx) for each in running)
+            self._entries = worst_first(self._entries + [each for each in members if each.is_problem])
+        own = why_entries(snapshot, self._shown.key, ctx.now) if self._shown else []
+        own = [self._with_examination(each, ctx) for each in own]
         if (entry := next(filter(self._is_shown, own), None)) is None:
             self._select(entry := min(self._entries, key=lambda each: each.is_fine, default=None))
         if entry is None:
@@ -161,19 +182,40 @@ class WhyPage(FactsPage):
             and time.time() - self._fixed_at < _WATCH
         ):
             entry, self._found = replace(entry, sentence="", is_problem=False), None
-        elif entry.is_fine or entry.check or ctx.replay:
+        elif entry.examination or entry.check or ctx.replay or (entry.is_fine and not _may_have_failed(entry)):
             self._found = None
         else:
             self._read_if_due(entry, task, ctx)
         if self._found is not None and (diagnosis := self._found.diagnosis) is not None:
             service = snapshot.services.get(entry.key.id)
-            if has_recovered or (service is not None and service.version != diagnosis.version):
+            if (has_recovered and not _may_have_failed(entry)) or (
+                service is not None and service.version != diagnosis.version
+            ):
                 explanation = replace(diagnosis.explanation, fix=NO_FIX, advice="")
                 diagnosis = replace(diagnosis, explanation=explanation, accept=NO_FIX)
             entry = replace(
                 entry.explained(diagnosis), compose=self._found.compose if diagnosis.explanation.fix else ()
             )
         self._shown = entry
+
+    def _with_examination(self, entry: WhyEntry, ctx: RenderContext) -> WhyEntry:
+        """Uses the last examination, unless the service has changed since."""
+        examined, service = self._examined.get(entry.key), ctx.snapshot.services.get(entry.key.id)
+        if not entry.is_running or examined is None or examined.examination is None:
+            return entry
+        is_outdated = service is not None and service.version != examined.examination.version
+        return entry if is_outdated else examined
+
+    def _examine_if_due(self, running: Sequence[WhyEntry], ctx: RenderContext) -> None:
+        async def examine() -> None:
+            found = await diagnosed(self.ui.cluster, running[:MAX_EXAMINED], _PATIENT if self._examined else None)
+            self._examined = {each.key: each for each in found}
+            self._examine_at = time.time() + _MAX_AGE
+            self._show()
+
+        if running and not ctx.replay and not self._examining.running and time.time() >= self._examine_at:
+            self._examine_at = time.time() + _MAX_AGE
+            self._examining.replace(self.ui.start_task(examine(), "why"))
 
     def _read_if_due(self, entry: WhyEntry, task: Task | None, ctx: RenderContext) -> None:
         async def read(limit: float | None) -> None:
@@ -194,7 +236,7 @@ class WhyPage(FactsPage):
         entry, subject, key = self._shown, self._subject, self.ui.keymap.key
         if entry is None:
             is_gone = subject is not None and get(ctx.snapshot, subject) is None
-            return (ABSENT if ctx.replay else GONE) if is_gone else (all_fine(ctx.snapshot, subject),)
+            return (ABSENT if ctx.replay else GONE) if is_gone else self._all_fine(ctx, width)
 
         def hint(action: str, label: str) -> Line:
             return ((key(action), "strong bold"), (f" {label}", "muted")) if key(action) else ()
@@ -221,7 +263,7 @@ class WhyPage(FactsPage):
             sheet.fact("", (f"{sym('changing')} diagnosing", "chg"))
         else:
             run = () if self.ui.session.readonly else hint("cause.fix", "preview and run")
-            names = entry.diagnosis.inaccessible if entry.diagnosis else ()
+            names = entry.findings.inaccessible if entry.findings else ()
             connect = hint("cause.again", f"connect to {listing(names, 3)} for more evidence") if names else ()
             if self._accepts and not self.ui.session.readonly:
                 back = hint("cause.fix", "return to the data") if entry.fix else ()
@@ -230,12 +272,22 @@ class WhyPage(FactsPage):
                 connect = spaced(hint("cause.fix", "preview the advised command"), connect)
             entry = replace(entry, compose=(*applied, *entry.compose))
             sheet.entry(entry, keys=spaced(run, hint("page.copy", "copy")), connect=connect)
+            if self._examining.running and entry.is_running and entry.examination is None:
+                sheet.fact("", (f"{sym('changing')} examining", "chg"))
             if entry.diagnosis is None:
                 sheet.past_errors(entry)
         if others:
             sheet.head(f"{len(others)} more", hint("cause.next", "next"))
             for other in others[:_MAX_OTHERS]:
                 sheet.summary(other)
+        return sheet.lines
+
+    def _all_fine(self, ctx: RenderContext, width: int) -> Sequence[Line]:
+        sheet, running = WhySheet(ctx, width), running_entries(ctx.snapshot, self._subject, ctx.now)
+        if self._examining.running and not self._examined:
+            sheet.text((f"{sym('changing')} examining", "chg"))
+        else:
+            sheet.all_fine(self._subject, [self._with_examination(each, ctx) for each in running])
         return sheet.lines
 
     def title_counts(self, ctx: RenderContext) -> Line:
@@ -249,11 +301,13 @@ class WhyPage(FactsPage):
             self.ui.subscriptions.watch_soon()
 
     def _again(self) -> None:
-        names = self._shown.diagnosis.inaccessible if self._shown and self._shown.diagnosis else ()
+        entries = [self._shown] if self._shown else self._examined.values()
+        names = {name for entry in entries if entry.findings for name in entry.findings.inaccessible}
         node_ids = [id for id, name in relations(self.ui.cluster.snapshot).node_names.items() if name in names]
 
         async def again() -> None:
             await self.ui.prompts.reach(node_ids, to="find out why the service fails")
+            self._forget_examinations()
             self._select(self._shown)
             self._show()
 
@@ -304,6 +358,7 @@ class WhyPage(FactsPage):
             if is_current():
                 tasks = relations(self.ui.cluster.snapshot).tasks_of(entry.key.id)
                 self._reading.cancel()
+                self._forget_examinations(_MAX_AGE)  # until then, the log still has the errors from before
                 self._fixed_at = time.time()
                 self._found, self._before_fix = None, frozenset(task.id for task in tasks if task.is_over)
                 self._show(keep=False)
@@ -321,6 +376,6 @@ class WhyPage(FactsPage):
             return FixOffer(self.ui, explanation, found_at, is_current, on_changed, watch, goal)
 
         self._filling.cancel()
-        if chosen.placeholders and entry.compose:
+        if chosen.placeholders and entry.compose and entry.key.kind is Kind.SERVICE:
             self._filling.replace(self.ui.start_task(self._keep_next_change(entry.key, diagnosis.version), "why"))
         self._fixing.replace(self.ui.start_task(offer(chosen, diagnosis.retry).run(), "fix"))

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 
 from backends.diagnosis.fix import Fix, FixTarget
 from backends.diagnosis.why.diagnosis import PROBABLE
-from backends.model import Key, Snapshot
+from backends.model import Key, Kind, Snapshot
 from backends.state.placement import NodeVerdict, Placement, Test, why_pending
+from backends.state.projects import is_standalone
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 from tui.text.fit import fit, line_width, width, wrap, wrap_line
@@ -29,13 +30,16 @@ _MIN_TEST_WIDTH, _MAX_TEST_WIDTH = 5, 14
 _MIN_VERDICT_WIDTH = 24
 #: Log lines for a single problem, and for one of several.
 _LOG_LINES, _BRIEF_LOG_LINES = 12, 3
+_TOO = "Change the stack's file too, or the next deploy undoes the fix:"
 _DIFF_STYLES = {"+": "ok", "-": "err"}
 
 
-def all_fine(snapshot: Snapshot, stack: Key | None) -> Line:
-    services = plural(sum(stack is None or each.stack == stack.id for each in snapshot.services.values()), "service")
-    rest = f"of {stack.id}" if stack else f"and {plural(len(snapshot.nodes), 'node')}"
-    return line(bullet("ok"), f"no problems in {services} {rest}")
+def _members(snapshot: Snapshot, group: Key | None) -> str:
+    if is_standalone(snapshot) if group is None else group.kind is Kind.PROJECT:
+        count = sum(group is None or each.project == group.id for each in snapshot.containers.values())
+        return plural(count, "container") + (f" of {group.id}" if group else "")
+    services = plural(sum(group is None or each.stack == group.id for each in snapshot.services.values()), "service")
+    return f"{services} of {group.id}" if group else f"{services} and {plural(len(snapshot.nodes), 'node')}"
 
 
 class WhySheet(Sheet):
@@ -44,9 +48,24 @@ class WhySheet(Sheet):
         super().__init__(ctx, cells, label=10)
         self._wraps_commands = wraps_commands
 
+    def all_fine(self, group: Key | None, running: Sequence[WhyEntry]) -> None:
+        """``running`` has the members of a stack or project that run, whether they were examined or not."""
+        self.text(bullet("ok"), f"no problems in {_members(self.ctx.snapshot, group)}")
+        examined = [entry for entry in running if entry.examination]
+        if group is None:
+            self.note("That is Docker's view. To check whether a running program works, ask why of it by name.")
+        elif examined:
+            self.note(f"Examined {len(examined)} of {len(running)} that run: ports, log, peers, disks, memory and CPU.")
+        for entry in examined:
+            if entry.examination and (entry.examination.doubts or entry.examination.inaccessible):
+                self.summary(entry)
+                self.facts("noticed", entry.examination.doubts)
+                self.facts("unchecked", entry.examination.unchecked)
+
     def summary(self, entry: WhyEntry) -> None:
         self.gap()
-        self.text(health_state(entry.state), (f"  {entry.key.kind.value} ", "muted"), (entry.name, "bold"), hang=2)
+        state = "running" if entry.is_running and not entry.is_known_to_work else entry.state
+        self.text(health_state(state), (f"  {entry.key.kind.value} ", "muted"), (entry.name, "bold"), hang=2)
         self.fact("update", ("failed, and Swarm rolled it back" if entry.is_rolled_back else "", "warn"))
         if entry.sentence:
             message = entry.sentence.removeprefix(PROBABLE)
@@ -64,7 +83,7 @@ class WhySheet(Sheet):
         self.fact("warning", (fix.warning, "warn"))
         self.fact("", keys)
 
-    def compose(self, lines: Sequence[str]) -> None:
+    def compose(self, lines: Sequence[str], heading: str = _TOO) -> None:
         """Joins the unchanged keys above a change into one row."""
         rows: list[tuple[str, str]] = []
         path: list[str] = []
@@ -79,7 +98,7 @@ class WhySheet(Sheet):
                 rows.append((" ".join(shown := [*path]), "muted"))
             rows.append((f"{sign} {rest[2 * len(path) :]}", _DIFF_STYLES[sign]))
         if rows:
-            self.fact("compose", ("Change the stack's file too, or the next deploy undoes the fix:", "muted"))
+            self.fact("compose", (heading, "muted"))
             self._quoted("", rows)
 
     def entry(self, entry: WhyEntry, *, is_brief: bool = False, keys: Line = (), connect: Line = ()) -> None:
@@ -89,13 +108,21 @@ class WhySheet(Sheet):
         self.fact("", connect)
         self.fix(entry, keys)
         self.facts("advice", diagnosis.explanation.advice.splitlines() if diagnosis else ())
-        self.compose(entry.compose)
+        if entry.key.kind is Kind.CONTAINER:
+            self.compose(
+                entry.compose, "Change its file too, or Compose undoes the fix:" if entry.fix else "In its file:"
+            )
+        else:
+            self.compose(entry.compose)
         if not is_brief and entry.sentence:
             self.gap()
         self.facts("evidence", diagnosis.explanation.evidence if diagnosis else ())
         self.fact("status", entry.status if entry.sentence not in ("", entry.status) else "")
         if entry.error not in entry.status:
             self.fact("error", (f"on {diagnosis.node}: " if diagnosis and diagnosis.node else "", "muted"), entry.error)
+        if examination := entry.examination:
+            self.facts("noticed", examination.doubts)
+            self.facts("checked", () if is_brief else examination.checked)
         if diagnosis is not None:
             self._quoted(
                 "log", [(text, "") for text in diagnosis.log[-(_BRIEF_LOG_LINES if is_brief else _LOG_LINES) :]]
@@ -104,7 +131,7 @@ class WhySheet(Sheet):
             self.facts("changed", [(since, "muted"), *diagnosis.changes] if diagnosis.changes else ())
         if not is_brief and entry.is_problem:
             self._verdicts(entry)
-        self.facts("unchecked", diagnosis.unchecked if diagnosis else ())
+        self.facts("unchecked", entry.findings.unchecked if entry.findings else ())
 
     def past_errors(self, entry: WhyEntry) -> None:
         """Adds what the snapshot holds, for a service that has recovered or is replayed."""

@@ -22,7 +22,6 @@ from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation, joined_advice
 from backends.diagnosis.why.stages import logins
 from backends.diagnosis.why.stages.connections import (
-    LOCALHOST,
     FailedConnection,
     as_word,
     failed_connections,
@@ -32,7 +31,8 @@ from backends.diagnosis.why.stages.connections import (
     replacing,
     updating,
 )
-from backends.diagnosis.why.stages.listening import bindings, running_task, sockets_text
+from backends.diagnosis.why.stages.listening import bindings, opening, running_task, sockets_text
+from backends.diagnosis.why.stages.program.configs import places_of
 from backends.model import Network, Service
 from backends.model.access.names import is_address
 from backends.model.spec import nested
@@ -123,17 +123,33 @@ def _redirected(case: Case, to: FailedConnection, server: Service | None, result
     return replace(result, fix=fix.warned(f"This restarts {server.name}, to give it the alias {to.host}."))
 
 
+def _to_join(case: Case, networks: list[Network]) -> Network | None:
+    if case.in_swarm:
+        return network_to_join(networks)
+    return next((one for one in networks if one.driver == "bridge" or one.attachable), None)
+
+
 def _joining(case: Case, server: Service, *flags: str) -> Fix:
     """Puts both services on one network."""
-    theirs, ours = (network_to_join(_networks(case, end)) for end in (server, case.service))
+    theirs, ours = (_to_join(case, _networks(case, end)) for end in (server, case.service))
     if theirs:
         return updating(case, *flags, "--network-add", theirs.name)
     name = ours.name if ours else unused_name(case.snapshot, "shared")
     attach = case.about(server).update("--network-add", name)
     if ours:
         return Fix.chain(attach, updating(case, *flags or ["--force"]))
-    create = Fix.of(FixEffect.SWARM, "docker network create -d overlay", name)
-    return Fix.chain(create, attach, updating(case, *flags, "--network-add", name))
+    return Fix.chain(_new_network(case, name), attach, updating(case, *flags, "--network-add", name))
+
+
+def _new_network(case: Case, name: str) -> Fix:
+    if case.in_swarm:
+        return Fix.of(FixEffect.SWARM, "docker network create -d overlay", name)
+    return Fix.of(FixEffect.DOCKER, "docker network create", name)
+
+
+def _network_names(case: Case, service: Service) -> str:
+    names = listing([one.name for one in _networks(case, service)])
+    return names or ("no overlay network" if case.in_swarm else "no user-defined network")
 
 
 def _on_host_network(case: Case) -> bool:
@@ -172,6 +188,14 @@ def _by_address(case: Case, to: FailedConnection) -> Explanation | None:
     server = server if server and server.id != service.id else None
     if not is_written and server and not running_task(case, server):
         return _at_service(case, to, server)
+    is_configured = case.is_examined and any(places_of(case, re.escape(to.host)))
+    if case.is_examined and past and server and not owner and not is_written and not is_configured:
+        message = f"it still connects to {to.host}, the address of a task of {server.name} that has ended"
+        advice = (
+            f"It has resolved the name only once. Give {server.name} a virtual IP with --endpoint-mode vip, or make the"
+            " program ask again; nginx needs resolver 127.0.0.11 and a variable in proxy_pass."
+        )
+        return Explanation(Cause.CACHED_ADDRESS, message, (), case.update("--force"), advice, True)
     message = f"it connects to the fixed address {to.host}, but addresses on {network.name} change with each task"
     is_sure = bool(is_written) and network.id in client.addresses
     return _redirected(case, to, server, Explanation(Cause.FIXED_ADDRESS, message, confirmed=is_sure))
@@ -191,31 +215,38 @@ def _by_name(case: Case, to: FailedConnection) -> Explanation | None:
     if to.host == HOST_NAME:
         message = f"{HOST_NAME} does not resolve: only Docker Desktop defines it"
         return Explanation(Cause.DESKTOP_HOST_NAME, message, fix=add_host(service, HOST_ENTRY), confirmed=to.unresolved)
-    own = f"it is on {listing([one.name for one in _networks(case, service)]) or 'no overlay network'}"
+    own = f"it is on {_network_names(case, service)}"
     holder = likely_owner(named, service.stack)
     server = next(iter(resolve_host(to.host, service, snapshot)), None) if "." not in to.host else None
     server = server or _meant(case, to) or snapshot.services.get(holder.key.id if holder else "")
     if server and server.id == service.id:
         return _own_name(case, to)
-    holder = next((one for one in named if server and one.key == server.key and one.network.is_swarm), None)
+    holder = next(
+        (one for one in named if server and one.key == server.key and one.network.is_swarm == case.in_swarm), None
+    )
     if server and not _shared(case, server) and (holder or server.name == to.host):
         message = f"it shares no network with {server.name}, so the name {to.host} does not resolve"
-        theirs = f"{server.name} is on {listing([one.name for one in _networks(case, server)]) or 'no overlay network'}"
+        theirs = f"{server.name} is on {_network_names(case, server)}"
         alias = holder if server.name != to.host else None
         fix = case.update("--network-add", alias.network.name) if alias else _joining(case, server)
         if server.stack not in ("", service.stack):
-            fix = fix.warned(f"This gives it access to a network of the stack {server.stack}.")
+            fix = fix.warned(
+                f"This gives it access to a network of the {'stack' if case.in_swarm else 'project'} {server.stack}."
+            )
         if _on_host_network(case):
             fix = NO_FIX
         advice = "" if fix else "Service names do not resolve on the host network: use a published port, or an overlay."
         return Explanation(Cause.NO_SHARED_NETWORK, message, (own, theirs), fix, advice, True)
     if server is None and not named and "." in to.host.removeprefix(owners.TASKS):
         return _outside(case, to)
-    message = f"no service on its networks is named {to.host}{f'; it may mean {server.name}' if server else ''}"
+    message = f"no {'service' if case.in_swarm else 'container'} on its networks is named {to.host}"
+    message += f"; it may mean {server.name}" if server else ""
     evidence = (own, *(f"{one.owner} has this name on {one.network.name}" for one in named[:4]))
     result = Explanation(Cause.UNKNOWN_NAME, message, evidence, confirmed=to.unresolved or bool(server))
     result = _redirected(case, to, server, result)
-    advice = joined_advice(result.advice, f"Or deploy {to.host} on one of its networks.")
+    advice = joined_advice(
+        result.advice, f"Or {'deploy' if case.in_swarm else 'run'} {to.host} on one of its networks."
+    )
     return result if server else replace(result, advice=advice)
 
 
@@ -232,7 +263,7 @@ def _meant(case: Case, to: FailedConnection) -> Service | None:
 
 
 def _own_name(case: Case, to: FailedConnection) -> Explanation | None:
-    if not case.healthcheck.test or to.resolved:
+    if not case.healthcheck.test or to.resolved or not case.in_swarm or case.is_examined:
         return None
     message = f"it needs its own name {to.host}, which resolves only after its health check has passed"
     is_single = case.service.replicas == 1 and "." not in to.host and not case.service.hostname
@@ -242,7 +273,7 @@ def _own_name(case: Case, to: FailedConnection) -> Explanation | None:
 
 def without_check(case: Case) -> Fix:
     warning = "A last resort: without a health check, Swarm sends traffic to tasks that are not ready, or hang."
-    return case.update("--no-healthcheck").warned(warning)
+    return case.update("--no-healthcheck").warned(warning if case.in_swarm else "A last resort, which hides a hang.")
 
 
 def _at_service(case: Case, to: FailedConnection, server: Service) -> Explanation | None:
@@ -276,20 +307,22 @@ def _at_service(case: Case, to: FailedConnection, server: Service) -> Explanatio
         message = f"{server.name} listens only on {listing(bound)}, which is not on a network that they share"
         return Explanation(Cause.UNREACHABLE, message, evidence, NO_FIX, advice, bool(to.port) or len(ports) == 1)
     if refused is FaultCause.LISTENS_ON_LOOPBACK:
-        other, message = case.about(server), f"{server.name} listens only on {bound[0]}, which no other task can reach"
-        flags = replacing(other, rf"(?<!//)(?<!@){as_word(LOCALHOST)}", "0.0.0.0")
-        warning = f"Every container on its networks can then connect to {server.name}."
-        fix = updating(other, *flags).warned(warning) if len(flags) == 2 else NO_FIX  # one setting, so no doubt
+        message = f"{server.name} listens only on {bound[0]}, which no other {case.noun} can reach"
+        fix, advice = opening(case.about(server), to.port or likely)
         return Explanation(Cause.DEPENDENCY_ON_LOOPBACK, message, evidence, fix, advice, True)
     is_abandoned = all(one.is_over for one in relations(case.snapshot).tasks_of(case.service.id))
     is_newer = (task.since or 0.0) > (case.task.created or 0.0)
-    if is_abandoned and (is_newer or to.port in ports):
+    if is_abandoned and not case.in_swarm and is_newer:
+        message = f"it gave up before {server.name} was ready"
+        advice = f"Give it a restart policy, or let it wait until {server.name} is healthy."
+        return Explanation(Cause.STARTED_TOO_EARLY, message, evidence, case.update("--force"), advice)
+    if is_abandoned and case.in_swarm and (is_newer or to.port in ports):
         message = f"it gave up before {server.name} was ready, and Swarm does not restart it any more"
         fix = case.update("--force", *(("--restart-max-attempts", "0") if case.service.restart.max_attempts else ()))
         advice = "Swarm ignores depends_on: the program or its restart policy must keep trying."
         return Explanation(Cause.STARTED_TOO_EARLY, message, evidence, fix, advice, is_newer)
     if refused is FaultCause.NOT_LISTENING and not to.unanswered:
-        advice = f"It may still be starting. See: {command_line('docker service logs', server.name)}"
+        advice = f"It may still be starting. See: {command_line('dnet-tui logs', server.name)}"
         return Explanation(Cause.UNREACHABLE, f"{server.name} runs, but listens on no TCP port", advice=advice)
     overlay = next((one for one in _shared(case, server) if one.driver == "overlay"), None)
     was_up = (task.since or 0.0) < ((case.task.is_over and case.task.since) or case.now)
@@ -307,13 +340,17 @@ def _at_service(case: Case, to: FailedConnection, server: Service) -> Explanatio
 
 def _down(case: Case, server: Service) -> Explanation:
     if server.replicas == 0:
-        message = f"it needs {server.name}, which is scaled to 0"
+        message = f"it needs {server.name}, which is {'scaled to 0' if case.about(server).in_swarm else 'stopped'}"
         return Explanation(Cause.DEPENDENCY_DOWN, message, fix=scale_up(server), confirmed=True)
     other = case.about(server)
     # Without access to the node, only the error of a task shows that its image has a check.
     was_unhealthy = any("unhealthy container" in one.error for one in relations(case.snapshot).tasks_of(server.id))
     is_disabled = server.healthcheck and server.healthcheck.test == ("NONE",)
-    if server.id in case.dependents and (other.healthcheck.test or (was_unhealthy and not is_disabled)):
+    if (
+        case.in_swarm
+        and server.id in case.dependents
+        and (other.healthcheck.test or (was_unhealthy and not is_disabled))
+    ):
         message = f"{server.name} and {case.service.name} wait for each other, but only a healthy task is in DNS"
         advice = "Let one of them start and pass its health check without the other."
         return Explanation(Cause.HEALTH_DEADLOCK, message, (), without_check(other), advice, True)
@@ -338,8 +375,8 @@ def _outside(case: Case, to: FailedConnection) -> Explanation | None:
     if networks and all(one.internal for one in networks) and not case.service.ports:
         message = f"it cannot reach {to.host}: it is only on the internal network {networks[0].name}"
         name = unused_name(case.snapshot, f"{case.service.name[:50]}-egress")
-        create = Fix.of(FixEffect.SWARM, "docker network create -d overlay", name)
-        fix = Fix.chain(create, case.update("--network-add", name)).warned("It can then connect to any outside host.")
+        fix = Fix.chain(_new_network(case, name), case.update("--network-add", name))
+        fix = fix.warned("It can then connect to any outside host.")
         return Explanation(Cause.INTERNAL_NETWORK, message, fix=fix, confirmed=True)
     if to.unresolved and (servers := nested(case.task_spec, "ContainerSpec", "DNSConfig", "Nameservers")):
         message = f"its own DNS setting, {listing(servers)}, does not resolve {to.host}"

@@ -15,6 +15,7 @@ from backends.diagnosis.why import process
 from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation, joined_advice
+from backends.diagnosis.why.log.errors import without_noise
 from backends.diagnosis.why.queries import Bindings, ContainerFile
 from backends.diagnosis.why.stages.connections import (
     FAILED,
@@ -29,7 +30,6 @@ from backends.diagnosis.why.stages.connections import (
 from backends.diagnosis.why.stages.dependencies import explain_connections, without_check
 from backends.diagnosis.why.stages.listening import announced, bindings, configured, exposed, routed, sockets_text
 from backends.diagnosis.why.stages.logins import REJECTED, UNTRUSTED, passwords
-from backends.diagnosis.why.stages.program.log import without_noise
 from backends.model.wire.detail import container_detail
 from backends.state.mentions import resolve_host
 from backends.state.relations import relations
@@ -143,7 +143,7 @@ class _FailingCheck:
         return self.command.replace(text, re.sub(as_word(re.escape(self.address["host"])), host, text, count=1))
 
 
-def _failing(case: Case) -> Explanation | None:
+def failing(case: Case) -> Explanation | None:
     if not case.is_unhealthy:
         return None
     test = case.healthcheck.test
@@ -516,4 +516,4 @@ def _long_interval(case: Case) -> Explanation | None:
 
 _COMMAND_RULES = (_exec_form, _not_run, _proxy, _other_host)
 _SERVER_RULES = (_credentials, _tls, _http_status, _timeout, _socket, _slow_start)
-RULES: tuple[CauseRule, ...] = (_failing, _long_interval)
+RULES: tuple[CauseRule, ...] = (failing, _long_interval)

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 
-from backends.diagnosis.why import process
+from backends.diagnosis.fix import NO_FIX, Fix
+from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
+from backends.diagnosis.why.diagnosis import joined_advice
 from backends.diagnosis.why.queries import Bindings, ListenersQuery
+from backends.diagnosis.why.stages.connections import LOCALHOST, as_word, replacing, updating
+from backends.diagnosis.why.stages.program.configs import editing, places_of
 from backends.model import Service, Task
 from backends.model.spec import nested
 from backends.state.relations import relations
@@ -23,6 +28,17 @@ _OPTION = (
 _VARIABLE = r"(?:HTTP_|SERVER_|APP_|LISTEN_)?PORT|(?:LISTEN|BIND)(?:_ADDR(?:ESS)?)?|ASPNETCORE_HTTP_PORTS"
 #: An indented ``port`` may be that of another server.
 _DIRECTIVE = rf"(?im)(?:^(?:[^#\n]*[{{;])?[ \t]*(?:listen|bind)|^(?:server\.|http_)?port)[ \t:=]+{_PORT}"
+_LISTEN_SETTING = r"(?:bind(?:[_-]address)?|listen(?:_addresses|er)?)"
+#: Programs that listen only on loopback by default, and how to change that.
+_OPENING = (
+    ("gunicorn", ", with --bind 0.0.0.0:{}"),
+    (r"uvicorn|flask|vite|\bng serve", ", with --host 0.0.0.0"),
+    ("mosquitto", ", with the line listener {} in its configuration. Clients then need a login, or allow_anonymous"),
+    ("postgres", ", with listen_addresses = '*'"),
+    ("maria|mysql", ", with bind-address = 0.0.0.0"),
+    ("redis|valkey", ", with bind 0.0.0.0 and a password"),
+    ("php-fpm", ", with listen = {} in its pool"),
+)
 
 
 def running_task(case: Case, service: Service) -> Task | None:
@@ -73,6 +89,22 @@ def routed(case: Case) -> dict[int, str]:
 def exposed(case: Case) -> dict[int, str]:
     ports = re.findall(r"(\d+)/tcp", " ".join(nested(case.image, "Config", "ExposedPorts") or ()))
     return dict.fromkeys(map(int, ports), "EXPOSE in the image")
+
+
+def opening(case: Case, port: int) -> tuple[Fix, str]:
+    """Returns the fix and the advice that make a program listen on all addresses instead of only loopback."""
+    words, name = process.command(case), case.service.name
+    flags = replacing(case, rf"(?<!//)(?<!@){as_word(LOCALHOST)}", "0.0.0.0")
+    known = (how for program, how in _OPENING if re.search(program, " ".join((*words, case.service.image))))
+    advice, fix = f"Make {name} listen on 0.0.0.0{next(known, '').format(port)}.", NO_FIX
+    if len(flags) == 2:  # one setting, so no doubt
+        fix = updating(case, *flags)
+    elif place := next((one for one in places_of(case, _LISTEN_SETTING) if one.path), None):
+        fix, storing = editing(case, place.path)
+        advice = joined_advice(advice, f"It is set in {place}.", storing)
+    elif words and posixpath.basename(words[0]) == "gunicorn" and not re.search(" (-b|--bind)", " ".join(words)):
+        fix = fixes.set_command(case, (words[0], "--bind", f"0.0.0.0:{port}", *words[1:]))
+    return fix and fix.warned(f"Every container on its networks can then connect to {name}."), advice
 
 
 def sockets_text(ports: Bindings) -> str:

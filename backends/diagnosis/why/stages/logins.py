@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from urllib.parse import unquote
 
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
@@ -35,8 +36,8 @@ def passwords(service: Service) -> dict[str, str]:
     return dict(option) | {match[1] or match[3]: match[2] or unquote(match[4]) for match in matches if match}
 
 
-def _rejected(case: Case) -> Explanation | None:
-    if (error := last_error(case.log, REJECTED)) is None:
+def _rejected(case: Case, lines: Sequence[str]) -> Explanation | None:
+    if (error := last_error(lines, REJECTED)) is None:
         return None
     ours, servers = passwords(case.service), mentioned(case.service, case.snapshot)
     if not servers and case.is_unhealthy:
@@ -63,8 +64,8 @@ def _rejected(case: Case) -> Explanation | None:
     return Explanation(Cause.LOGIN_REJECTED, message, evidence, advice=advice)
 
 
-def _unknown_database(case: Case) -> Explanation | None:
-    if (error := last_error(case.log, _UNKNOWN)) is None:
+def _unknown_database(case: Case, lines: Sequence[str]) -> Explanation | None:
+    if (error := last_error(lines, _UNKNOWN)) is None:
         return None
     kind, name, servers = error[0][1].lower(), error[0][2], mentioned(case.service, case.snapshot)
     if not servers and case.is_unhealthy:
@@ -98,8 +99,8 @@ def _createdb(case: Case, name: str) -> Fix:
     return fix.on(relations(case.snapshot).node_names.get(task.node_id, "")).warned(warning)
 
 
-def _untrusted(case: Case) -> Explanation | None:
-    if (error := last_error(case.log, UNTRUSTED)) is None:
+def _untrusted(case: Case, lines: Sequence[str]) -> Explanation | None:
+    if (error := last_error(lines, UNTRUSTED)) is None:
         return None
     files = [case.file(path) for path in _BUNDLES]
     has_own_store = re.search("(?i)PKIX|self.signed|first certificate", error[0].string)
@@ -117,4 +118,10 @@ def _untrusted(case: Case) -> Explanation | None:
     return Explanation(Cause.UNTRUSTED_CERTIFICATE, message, advice=advice)
 
 
-RULES: tuple[CauseRule, ...] = (_rejected, _unknown_database, _untrusted)
+def explain_login(case: Case, lines: Sequence[str]) -> Explanation | None:
+    """Explains the refusal with which ``lines`` end."""
+    found = (rule(case, lines) for rule in (_rejected, _unknown_database, _untrusted))
+    return max(filter(None, found), key=lambda one: one.confirmed, default=None)
+
+
+RULES: tuple[CauseRule, ...] = (lambda case: explain_login(case, case.log),)

@@ -4,11 +4,23 @@ from __future__ import annotations
 
 from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.stages.program import data, exits, files, permissions, privileges, resources, settings
-from backends.diagnosis.why.stages.program.log import explain_log
+from backends.diagnosis.why.stages.program import (
+    configs,
+    data,
+    exits,
+    files,
+    known,
+    permissions,
+    privileges,
+    resources,
+    settings,
+)
+from backends.diagnosis.why.stages.program.log import LogRule, explain_log
 
-_LOG_RULES = tuple(
-    rule for job in (privileges, resources, permissions, data, files, settings) for rule in job.LOG_RULES
+LOG_RULES: tuple[LogRule, ...] = (
+    *(rule for job in (known, privileges, resources, permissions, data, files, settings) for rule in job.LOG_RULES),
+    *permissions.LAST_RULES,
+    ("", configs.named_by_error),
 )
 
 
@@ -21,7 +33,7 @@ def _exited(case: Case) -> Explanation | None:
         resources.out_of_memory(case)
         or exits.signalled(case)
         or exits.split_script(case)
-        or explain_log(case, _LOG_RULES)
+        or explain_log(case, LOG_RULES)
         or settings.empty_value(case)
         or exits.finished(case)
     )

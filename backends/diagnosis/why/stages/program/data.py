@@ -43,6 +43,8 @@ def _holders(case: Case, mount: MountSpec) -> Iterator[Explanation]:
                 if mount.type == "bind":
                     holder = f"{relations(case.snapshot).task_name(task)}, if their nodes share that path"
                     yield held(holder, "", NO_FIX, "If they do, run only one of the two. If not, the lock is stale.")
+            elif service.id != case.service.id and not case.in_swarm:
+                continue  # the loop over the containers finds it
             elif service.id != case.service.id:
                 advice = f"Give one of the two a volume of its own. If {service.name} takes no lock, the lock is stale."
                 yield held(f"the service {service.name}", service.image, NO_FIX, advice)
@@ -52,8 +54,10 @@ def _holders(case: Case, mount: MountSpec) -> Iterator[Explanation]:
                 holder = "the old task, which a start-first update keeps running"
                 yield held(holder, service.image, fixes.stop_first(case))
     for other in case.ask(RunningContainersQuery(case.task.node_id)) or ():
-        if not other.task_id and any(overlaps(one.name or one.source) and not one.read_only for one in other.mounts):
+        is_other = other.id != case.task.container_id and not (other.task_id and case.in_swarm)
+        if is_other and any(overlaps(one.name or one.source) and not one.read_only for one in other.mounts):
             fix = Fix.of(FixEffect.DOCKER, "docker stop", other.name).warned(f"{other.name} stops serving.")
+            fix = NO_FIX if other.task_id else fix
             advice = "Only one of the two can use the data."
             yield held(f"the container {other.name} on {case.node}", other.image, fix.on(case.node), advice)
 
@@ -94,7 +98,7 @@ def _other_version(case: Case, match: re.Match[str]) -> Explanation:
     confirmed = bool(version) and process.text_of(case, f"{directory}/PG_VERSION").strip() == version
     image = service.previous_image if service.rollback_may_help else ""
     if version and (not image or (confirmed and not re.search(rf":{re.escape(version)}\b", image))):
-        image = re.sub(r":(latest|[\d.]+)(?=[^/]*$)|$", f":{version}", service.image.partition("@")[0], count=1)
+        image = _with_version(service.image, version)
     fix = case.update("--image", image or "IMAGE", placeholders=() if image else ("IMAGE",))
     place = process.mount_name(mount) if mount else "the data directory"
     message = (
@@ -102,6 +106,15 @@ def _other_version(case: Case, match: re.Match[str]) -> Explanation:
     )
     advice = "Run the version that wrote the data. To change versions, dump the data and restore it into a new volume."
     return Explanation(Cause.DATA_VERSION, message, (), fix, advice, confirmed)
+
+
+def _with_version(image: str, version: str) -> str:
+    """Empty unless the tag is a version, as in ``postgres:17-alpine``. Other tags say nothing about one."""
+    reference = image.partition("@")[0]
+    tag = name_and_tag(reference)[1]
+    name = reference.removesuffix(f":{tag}")
+    current = re.match(r"latest|[\d.]+|(?=alpine|bookworm|trixie)", tag)
+    return f"{name}:{version}{tag[current.end() :]}" if current else ""
 
 
 def _not_empty(case: Case, match: re.Match[str]) -> Explanation | None:
@@ -119,10 +132,10 @@ def _damaged_wal(case: Case, match: re.Match[str]) -> Explanation | None:
     if case.logged("backup_label"):  # an incomplete restore, for which PostgreSQL logs its own hint
         return None
     advice = (
-        f"Scale it to 0, copy its data on {case.node}, and restore a backup. Without one, run pg_resetwal on the data "
+        f"Stop it, copy its data on {case.node}, and restore a backup. Without one, run pg_resetwal on the data "
         "as its owner, with the same image. That can lose or corrupt recent changes, so then dump and reload it."
     )
-    return Explanation(Cause.UNEXPLAINED, "PostgreSQL's write-ahead log is damaged or missing", advice=advice)
+    return Explanation(Cause.DATA_DAMAGED, "PostgreSQL's write-ahead log is damaged or missing", advice=advice)
 
 
 LOG_RULES: tuple[LogRule, ...] = (

@@ -11,7 +11,8 @@ from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
-from backends.diagnosis.why.diagnosis import Explanation
+from backends.diagnosis.why.diagnosis import Explanation, joined_advice
+from backends.diagnosis.why.stages.program.configs import editing, places_of
 from backends.state.daemons import DAEMON_COMMANDS
 from backends.util import quoting
 from backends.util.redaction.patterns import redacted_arguments
@@ -65,9 +66,9 @@ def finished(case: Case) -> Explanation | None:
     is_interactive = name in _INTERACTIVE if words else re.match(_BASE_IMAGE, short_image(case.service.image))
     if is_interactive and not process.spec(case).get("TTY"):
         message = f"its command is only {name or 'a shell'}, which exits at once without a terminal"
-        advice = "To run a server instead, set its command with --args."
+        advice = f"To run a server instead, set its command{' with --args' * case.in_swarm}."
         return Explanation(Cause.NO_TERMINAL, message, (), case.update("--tty"), advice, bool(words))
-    if explanation := _daemonizes(case, words):
+    if explanation := _daemonizes(case, words) or _configured_as_daemon(case):
         return explanation
     if case.logged(r"(?i)SIG(TERM|QUIT|INT)|shutdown request|fatal|error\b"):
         return None
@@ -85,7 +86,8 @@ def finished(case: Case) -> Explanation | None:
         )
     if case.service.restart.condition != "any":
         return None
-    message = "the command ends with exit 0, and the restart condition 'any' starts it again"
+    policy = "the restart condition 'any'" if case.in_swarm else "its restart policy"
+    message = f"the command ends with exit 0, and {policy} starts it again"
     if not case.container and (not words or words[-1].endswith(".sh")):
         message = "the command ends with exit 0: it is a one-off, or puts its server in the background"
     advice = "The fix is for a one-off command. A server must stay in the foreground, and a shell needs --tty."
@@ -93,6 +95,15 @@ def finished(case: Case) -> Explanation | None:
     # The CLI would wait for a running task, and Swarm would pause the update when the task ends.
     fix = case.update("--detach", "--restart-condition", "on-failure", "--update-failure-action", "continue")
     return Explanation(Cause.FINISHES, message, evidence, fix, advice)
+
+
+def _configured_as_daemon(case: Case) -> Explanation | None:
+    places = (place for place in places_of(case, "(?:daemonize|daemon)") if place.path)
+    if (place := next((one for one in places if one.value.lower() in ("yes", "on", "true", "")), None)) is None:
+        return None
+    fix, storing = editing(case, place.path)
+    advice = joined_advice(f"Remove {place}, or turn that setting off.", storing)
+    return Explanation(Cause.DAEMONIZES, _IN_BACKGROUND, (f"{place} makes it a daemon.",), fix, advice, True)
 
 
 def _daemonizes(case: Case, words: Sequence[str]) -> Explanation | None:

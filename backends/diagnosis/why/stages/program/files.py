@@ -13,7 +13,9 @@ from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.queries import ContainerFile, InspectQuery, SecretNamesQuery
 from backends.diagnosis.why.rules import is_typo, other_nodes
-from backends.diagnosis.why.stages.program.log import CONFIG_FILE, LogRule, path_in
+from backends.diagnosis.why.stages.program.configs import CONFIG_FILE
+from backends.diagnosis.why.stages.program.log import LogRule, path_in
+from backends.diagnosis.why.stages.program.permissions import unwritable
 from backends.model import Kind, MountSpec, Node
 from backends.model.spec import nested
 from backends.state.data.current import copies_of
@@ -28,13 +30,16 @@ def _missing(case: Case, match: re.Match[str]) -> Explanation | None:
     path, attached = case.absolute(written), process.attached_files(case)
     if not written or path in attached or re.match("/(dev|proc|sys)/", path):
         return None
-    if re.search(r"\b(GET|POST|404|dial|connect)\b|:\d+\] ?: Missing", match.string):
+    is_request = not case.is_examined and re.search(r"\b(GET|POST|404)\b", match.string)
+    if is_request or re.search(r"\b(dial|connect)\b|:\d+\] ?: Missing", match.string):
         return None
     mount, name = process.mount_at(case, path), posixpath.basename(path)
-    is_secret = path.startswith("/run/secrets/") and not mount
+    is_secret = case.in_swarm and path.startswith("/run/secrets/") and not mount
     file = ContainerFile() if is_secret else case.file(path)
     if file and file.exists:
         return _directory(case, match) if "." in name else None
+    if file and (denied := unwritable(case, written)):
+        return denied
     # A file that the settings name is in use where it is.
     settings = set(re.findall(r"/[\w./-]+", " ".join((*case.service.env, *process.command(case)))))
     spare = [
@@ -86,6 +91,7 @@ def _missing(case: Case, match: re.Match[str]) -> Explanation | None:
     is_transient = re.search(r"\.(log|pid|sock|lock)$", name)
     is_created = is_transient or re.search(r"(?i)(not|n't|to) (create|write|touch)\b", match.string)
     is_created = None if process.is_within(case.absolute(""), folder) else is_created
+    is_created = is_created or re.search(r"(?i)\bbind", match.string)
     if is_created and not ((parent := case.file(folder)) and parent.exists):
         fix = fixes.remount(case, MountSpec(type="tmpfs", target=folder)).warned("Its files end with each task.")
         message = f"the directory {folder} is not in the image, so {name} cannot be created"
@@ -95,7 +101,7 @@ def _missing(case: Case, match: re.Match[str]) -> Explanation | None:
         message = f"{written} is not in the working directory {case.service.workdir}".rstrip()
     elif not file and not re.search("(?i)no such|exist|found|find", match.string):
         message = f"{path} is missing or unreadable, and no mount or config provides it"
-    advice = "Correct the path, or add the file to the image or as a config."
+    advice = f"Correct the path, or add the file to the image or as a {'config' if case.in_swarm else 'bind mount'}."
     return Explanation(Cause.FILE_MISSING, message, (), fix if is_config else NO_FIX, advice, bool(file))
 
 
@@ -165,6 +171,9 @@ def _directory(case: Case, match: re.Match[str]) -> Explanation | None:
             config = f"source=CONFIG,target={mount.target}"
             fix = case.update("--mount-rm", mount.target, "--config-add", config, placeholders=("CONFIG",))
             advice = f"Or replace {mount.source} on {case.node} with the file. " if mount.type == "bind" else ""
+            if not case.in_swarm:
+                advice = f"Docker creates a directory if the source is missing. Replace {mount.source} with the file."
+                return Explanation(Cause.DIRECTORY_FOR_FILE, message, (), NO_FIX, advice, bool(file))
             advice += "Before the fix, run: docker config create CONFIG FILE"
             return Explanation(Cause.DIRECTORY_FOR_FILE, message, (), fix, advice, bool(file))
     return None
@@ -177,7 +186,9 @@ def _module(case: Case, match: re.Match[str]) -> Explanation | None:
     if mount and is_local and not ((file := case.file(path)) and file.exists):
         return _not_in_mount(case, path, mount)
     message = f"the module {match[1] or match[2]} is not installed in the image, or not in the working directory"
-    advice = "Correct its name or --workdir. Or add it to the program's dependencies, and rebuild the image."
+    advice = (
+        "Correct its name or the working directory. Or add it to the program's dependencies, and rebuild the image."
+    )
     return _wrong_workdir(case, path) or Explanation(Cause.FILE_MISSING, message, advice=advice)
 
 
@@ -190,7 +201,7 @@ LOG_RULES: tuple[LogRule, ...] = (
     (
         r"no such file(?: or directory)?|NoSuchFileException|cannot find module|unable to access jarfile|nonexistent"
         r"|could not open input file|failed opening required|does(?: not|n't) exist|not found|missing"
-        r"|(?:cannot|can't|unable to) (?:read|open|find)(?!.*(?:denied|permitted|datafile|database))",
+        r"|(?:cannot|can't|unable to) (?:read|open|find|bind UNIX)(?!.*(?:denied|permitted|datafile|database))",
         _missing,
     ),
 )

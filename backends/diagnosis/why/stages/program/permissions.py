@@ -11,6 +11,7 @@ from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
+from backends.diagnosis.why.log.errors import last_records
 from backends.diagnosis.why.queries import ContainerFile
 from backends.diagnosis.why.stages.program.log import LogRule, path_in
 from backends.model import MountSpec
@@ -22,6 +23,7 @@ _SYSTEM = (
     r"/*(home(/[^/]+)?|root|mnt|media|opt|srv|tmp|var(/(tmp|cache))?"
     r"|(s?bin|boot|dev|etc|lib\w*|proc|sys|usr|(var/)?run|var/(lib|log|spool)|.*/\.ssh)\b.*)?"
 )
+_NOT_WRITTEN = r"(fail\w*|cannot|can.?t|could ?n.t|could not|unable|error)( to)? (creat|writ|sav|mkdir|mak)"
 
 
 def _is_system(case: Case, mount: MountSpec) -> bool:
@@ -49,8 +51,9 @@ def _read_only(case: Case, match: re.Match[str]) -> Explanation | None:
         advice = f"Attach it at another path, and let the entry point copy it to {path}."
         return Explanation(cause, f"the program changes {path}, but {file} is read-only", (), NO_FIX, advice, True)
     if path.startswith(("/proc/", "/sys/")) or "sysctl" in match.string:
-        advice = "Swarm ignores privileged. Set it with --sysctl-add or on the node, and not in the program."
-        return Explanation(cause, "the program sets a kernel parameter, which a service may not do", advice=advice)
+        how = "Swarm ignores privileged. Set it with --sysctl-add" if case.in_swarm else "Set it with --sysctl"
+        advice = f"{how} or on the node, and not in the program."
+        return Explanation(cause, "the program sets a kernel parameter, which a container may not do", advice=advice)
     mount = process.mount_at(case, path)
     if mount and mount.read_only:
         message = f"the program writes to {path}, but {process.mount_name(mount)} is mounted read-only"
@@ -58,7 +61,7 @@ def _read_only(case: Case, match: re.Match[str]) -> Explanation | None:
             return Explanation(cause, message, advice="Make it write to a volume instead.", confirmed=True)
         fix = fixes.remount(case, mount, ReadOnly=False).warned("The program can then change these files.")
         return Explanation(cause, message, (), fix, confirmed=True)
-    if mount or not case.service.read_only:
+    if (mount and written) or not case.service.read_only:
         return None
     fix = case.update("--read-only=false").warned("The program can then change all of its container's files.")
     message = f"the program writes to {written or 'a file'}, but the root file system is read-only"
@@ -71,7 +74,7 @@ def _obstacle(case: Case, path: str, ids: tuple[int | None, int], needed: int) -
     """Returns the file or parent directory whose mode stops the user. If ``needed`` is 0, only the owner passes."""
     names = [str(name) for name in (path, *PurePosixPath(path).parents[:-1])][:8]
     files = [(name, file) for name in names if (file := case.file(name)) and file.exists]
-    for depth, (name, file) in enumerate(files):
+    for depth, (name, file) in reversed(list(enumerate(files))):
         in_group = file.gid == ids[1] or str(file.gid) in (process.spec(case).get("Groups") or ())
         granted = file.mode >> (6 if file.uid == ids[0] else 3 if in_group else 0)
         wanted = 1 if depth else needed
@@ -81,14 +84,34 @@ def _obstacle(case: Case, path: str, ids: tuple[int | None, int], needed: int) -
 
 
 def _denied(case: Case, match: re.Match[str]) -> Explanation | None:
-    written, (uid, gid) = path_in(match), process.user_ids(case)
+    written = path_in(match)
     if not written and not re.search(r"(?i)\bfile|director|\bdir\b|readonly database|access rights", match.string):
         return None
+    return _lacking_permission(case, written, needs_owner=bool(match["owner"]))
+
+
+def _not_written(case: Case, match: re.Match[str]) -> Explanation | None:
+    return _confirmed_lack(case, written) if (written := path_in(match)) else None
+
+
+def unwritable(case: Case, written: str) -> Explanation | None:
+    """Checks the owner and mode of a path whatever the error says, if the program has just failed to write."""
+    has_failed = any(re.search(_NOT_WRITTEN, record.head, re.I) for record in last_records(case.records))
+    return _confirmed_lack(case, written) if has_failed else None
+
+
+def _confirmed_lack(case: Case, written: str) -> Explanation | None:
+    explanation = _lacking_permission(case, written, needs_owner=False)
+    return explanation if explanation and explanation.confirmed else None
+
+
+def _lacking_permission(case: Case, written: str, *, needs_owner: bool) -> Explanation | None:
+    uid, gid = process.user_ids(case)
     path, user = case.absolute(written), "the program's user" if uid is None else f"user {uid}"
     attached, mount = process.attached_files(case).get(path), process.data_mount(case, written)
     if mount and not attached and not process.mount_at(case, path):
         path = mount.target
-    needed = 4 if attached or (mount and mount.read_only) else 0 if match["owner"] else 6
+    needed = 4 if attached or (mount and mount.read_only) else 0 if needs_owner else 6
     obstacle = _obstacle(case, path, (uid, gid), needed)
     is_refuted = not obstacle and case.file(path) and (mount or attached or path.count("/") > 1)
     if is_refuted or not (written or mount) or path.startswith(("/dev/", "/proc/", "/sys/")) or uid == 0:
@@ -184,3 +207,5 @@ LOG_RULES: tuple[LogRule, ...] = (
         _denied,
     ),
 )
+#: For errors that no other rule knows.
+LAST_RULES: tuple[LogRule, ...] = ((_NOT_WRITTEN, _not_written),)

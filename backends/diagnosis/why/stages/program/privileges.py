@@ -83,18 +83,21 @@ def _capability(case: Case, match: re.Match[str]) -> Explanation | None:
     user = case.service.user or case.config.get("User") or "root"
     if not lacking or user.partition(":")[0] not in ("0", "root"):  # only root gets added capabilities
         return None
-    reason = "the service drops" if is_default else "containers lack by default"
+    reason = "its settings drop" if is_default else "containers lack by default"
     message = (
         f"the program needs {'capabilities such as' if lacking[1:] else 'the capability'} {lacking[0]}, which {reason}"
     )
     fix = case.update(*(word for name in lacking for word in ("--cap-add", name)))
-    advice = "" if is_default else "Swarm ignores privileged: true."
+    advice = "Swarm ignores privileged: true." if case.in_swarm and not is_default else ""
     fix = fix.warned("Gives the program more privileges.")
     is_dropped = process.is_listed(lacking[0], case.service.cap_drop)
     return Explanation(Cause.CAPABILITY, message, (), fix, advice, is_dropped)
 
 
 def _device(case: Case, match: re.Match[str]) -> Explanation:
+    if not case.in_swarm:
+        advice = f"Create the container with --device {match[0]}."
+        return Explanation(Cause.DEVICE, f"the program cannot use the device {match[0]}", advice=advice)
     message = f"the program cannot use {match[0]}, because Swarm passes no devices to services"
     advice = f"Swarm ignores devices and privileged. Run the program as a container with --device {match[0]}."
     return Explanation(Cause.DEVICE, message, advice=advice, confirmed=not process.mount_at(case, match[0]))
@@ -140,7 +143,7 @@ def _address_in_use(case: Case, match: re.Match[str]) -> Explanation | None:
         advice = "Each replica then needs a node of its own."
         return Explanation(cause, message, (), case.update("--replicas-max-per-node", 1), advice, True)
     advice = f"Free the port, or give the program another port. {process.unknown_holder(case, 'sudo ss -lntup')}"
-    message = f"another process holds {port} on {case.node}, and the service uses the host network"
+    message = f"another process holds {port} on {case.node}, and it uses the host network"
     return Explanation(cause, message, advice=advice, confirmed=True)
 
 

@@ -11,12 +11,19 @@ from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.queries import NodeOutputQuery
+from backends.diagnosis.why.stages.program import disks
+from backends.diagnosis.why.stages.program.configs import places_of
 from backends.diagnosis.why.stages.program.log import LogRule, path_in
+from backends.diagnosis.why.usage import UsageQuery
 from backends.model import MountSpec
-from backends.model.spec import nested
+from backends.model.load import NEAR_LIMIT
 from backends.util.wording import size
 
 _MIB = 1 << 20
+#: The settings with which databases claim memory.
+_MEMORY_SETTINGS = ("innodb_buffer_pool_size", "shared_buffers", "maxmemory")
+#: The share of the limit from which such a setting leaves too little for the rest of the program.
+_CROWDING = 0.75
 
 
 def _heap(case: Case) -> int:
@@ -26,23 +33,65 @@ def _heap(case: Case) -> int:
     return max((parse_size(java or f"{node}m") for java, node in sizes), default=0)
 
 
+def memory_setting(case: Case) -> tuple[str, int]:
+    """Returns the largest amount that the program is told to use for itself, and what it is called."""
+    settings = [("its heap", _heap(case))]
+    for name in _MEMORY_SETTINGS:
+        place = next(places_of(case, name.replace("_", "[_-]")), None)
+        if amount := place and re.fullmatch(r"(?i)(\d{1,12})(?:([kmg])i?b?)?", place.value):
+            settings.append((name, parse_size(amount[1] + (amount[2] or ""))))
+    return max(settings, key=lambda setting: setting[1])
+
+
+def raising_memory(case: Case, cause: Cause, message: str, evidence: tuple[str, ...], is_sure: bool) -> Explanation:
+    """Completes the explanation of a program whose memory limit is too low."""
+    limit, (name, amount) = case.service.resources.limit_memory, memory_setting(case)
+    advice = "The new limit is an estimate. Check the actual usage once it runs."
+    if amount >= _CROWDING * limit:
+        message += f", with {name} set to {size(amount)}"
+        advice = f"Or lower {name} to well below the limit. {advice}"
+    fix = case.update("--limit-memory", show_size(max(2 * limit, 2 * amount, 512 * _MIB)))
+    return Explanation(cause, message, evidence, fix, advice, is_sure)
+
+
 def out_of_memory(case: Case) -> Explanation | None:
     limit, task = case.service.resources.limit_memory, case.task
-    is_recorded = bool(nested(case.container, "State", "OOMKilled"))
+    is_recorded = case.was_oom_killed
     is_killed = task.exit_code == 137 or any(re.search(r"\bKilled\b|signal 9|SIGKILL", line) for line in case.log[-3:])
     if not is_recorded and not (is_killed and limit and not case.container):
         return None
-    evidence = ("The container's state has OOMKilled.",) if is_recorded else ("The program got SIGKILL.",)
+    evidence = ("The engine has recorded an OOM kill.",) if is_recorded else ("The program got SIGKILL.",)
     if not limit:
         message = f"{case.node} ran out of memory, and its kernel killed the program"
-        advice = "Free memory on the node. Or set --reserve-memory, which may move the task away from local volumes."
+        advice = "Free memory on the node."
+        advice += " Or set --reserve-memory, which may move the task away from local volumes." * case.in_swarm
         return Explanation(Cause.OUT_OF_MEMORY, message, evidence, NO_FIX, advice, True)
-    message, heap = f"out of memory: the program was killed at its limit of {size(limit)}", _heap(case)
-    if heap >= limit:
-        message += f", with its heap set to {size(heap)}"
-    fix = case.update("--limit-memory", show_size(max(2 * limit, 2 * heap, 512 * _MIB)))
-    advice = "The new limit is an estimate. Check the actual usage once the service runs."
-    return Explanation(Cause.OUT_OF_MEMORY, message, evidence, fix, advice, is_recorded)
+    message = f"out of memory: the program was killed at its limit of {size(limit)}"
+    return raising_memory(case, Cause.OUT_OF_MEMORY, message, evidence, is_recorded)
+
+
+def _child_killed(case: Case, match: re.Match[str]) -> Explanation | None:
+    """The kernel kills the largest process, which is often a worker of a server that goes on."""
+    if not (limit := case.service.resources.limit_memory) or case.logged("WORKER TIMEOUT"):
+        return None
+    usage = case.ask(UsageQuery(case.task.node_id, case.task.container_id)) if case.is_examined else None
+    is_recorded = case.was_oom_killed
+    has_reached = usage is not None and usage.peak_memory >= NEAR_LIMIT * limit
+    if usage is not None and usage.peak_memory and not has_reached:
+        return None
+    evidence = ("The engine has recorded an OOM kill.",) * is_recorded + ("It has used all of it.",) * has_reached
+    message = f"out of memory: its processes are killed at the limit of {size(limit)}"
+    return raising_memory(case, Cause.OUT_OF_MEMORY, message, evidence, bool(evidence))
+
+
+def _not_allocated(case: Case, match: re.Match[str]) -> Explanation | None:
+    (name, amount), node = memory_setting(case), case.snapshot.nodes.get(case.task.node_id)
+    if not amount:
+        return None
+    message = f"the program cannot get the memory that it asks for, with {name} set to {size(amount)}"
+    is_too_much = node is not None and 0 < node.memory <= amount
+    evidence = (f"{case.node} has {size(node.memory)}.",) if node and node.memory else ()
+    return Explanation(Cause.OUT_OF_MEMORY, message, evidence, NO_FIX, f"Lower {name}.", is_too_much)
 
 
 def _heap_full(case: Case, match: re.Match[str]) -> Explanation:
@@ -86,7 +135,7 @@ def _ulimit(case: Case, match: re.Match[str]) -> Explanation | None:
     limit = next((each.get("Soft", 0) for each in process.spec(case).get("Ulimits") or () if each["Name"] == name), 0)
     if limit < 0:
         return None
-    needed = re.search(r"at least \[?(\d+)", match.string)
+    needed = re.search(r"(?:at least|FD limit to) \[?(\d+)", match.string)
     value = -1 if name == "memlock" else int(needed[1]) if needed else max(4 * limit, 4096) if limit else 65536
     message = f"the {name} ulimit{f' of {limit}' if limit else ''} is too low for the program"
     fix = case.update("--ulimit-add", f"{name}={value}:{value}")
@@ -109,12 +158,9 @@ def _no_space(case: Case, match: re.Match[str]) -> Explanation | None:
     if path == "/dev/shm":
         mount = mount or MountSpec(type="tmpfs", target=path)
     if mount and mount.type == "tmpfs":
-        options = fixes.mount_fields(case, mount).get("TmpfsOptions") or {}
-        limit = options.get("SizeBytes", 0) if mount in case.service.mounts else 64 * _MIB
-        message = f"the tmpfs {mount.target} is full{f' at {size(limit)}' if limit else ''}"
-        fix = fixes.remount(case, mount, TmpfsOptions=options | {"SizeBytes": max(4 * limit, 1024 * _MIB)})
-        advice = "Swarm ignores shm_size." if path == "/dev/shm" else ""
-        return Explanation(Cause.TMPFS_FULL, message, (), fix if limit else NO_FIX, advice, bool(limit))
+        return disks.full_tmpfs(case, mount)
+    if case.is_examined:
+        return disks.nearly_full(case, mount.target if mount else "/")
     source = process.host_path(case, mount) if mount else "/var/lib/docker"
     outputs = [case.ask(NodeOutputQuery(case.task.node_id, ("df", option, source))) for option in ("-P", "-Pi")]
     used = [int(percent) for output in outputs for percent in re.findall(r" (\d+)% ", output or "")]
@@ -123,17 +169,18 @@ def _no_space(case: Case, match: re.Match[str]) -> Explanation | None:
     )
     if used[1:] and max(used) < 90:
         return None
-    message = f"the disk that holds {process.mount_name(mount) if mount else 'the containers'} on {case.node} is full"
-    fix = Fix.of(FixEffect.DOCKER, "docker image prune -f").on(case.node).warned("Deletes the untagged images.")
-    fix = NO_FIX if mount and (mount.type == "bind" or not source) else fix
-    advice = f"Free space on the file system of {source or path}, or enlarge it."
-    return Explanation(Cause.NO_SPACE, message, evidence, fix, advice, max(used, default=0) >= 98)
+    return disks.full(case, mount, evidence, is_sure=max(used, default=0) >= 98)
 
 
 LOG_RULES: tuple[LogRule, ...] = (
     (
         r"Java heap space|GC overhead limit|JavaScript heap out of memory|too small maximum heap|than the maximum heap",
         _heap_full,
+    ),
+    (r"SIGKILL|signal:? 9\b", _child_killed),
+    (
+        r"cannot allocate memory|could not reserve enough space|(failed|unable) to allocate|insufficient memory",
+        _not_allocated,
     ),
     (r"at least (\d{1,6}) ?([mg])\w+ of (memory|RAM)", _needs_memory),
     (
@@ -144,8 +191,12 @@ LOG_RULES: tuple[LogRule, ...] = (
     (r"vm\.max_map_count.*(too low|at least)", _map_count),
     (
         r"(?P<files>too many open files(?! in system)|file descriptors.* too low|no file descriptors"
-        r"|ulimit -n.* not enough)|memory is not locked|RLIMIT_MEMLOCK",
+        r"|ulimit -n.* not enough|cannot raise FD limit)|memory is not locked|RLIMIT_MEMLOCK",
         _ulimit,
     ),
-    (r"no space left on device|\b(?-i:enospc)\b|disk is full|(insufficient|not enough) shared memory", _no_space),
+    (
+        r"no space left on device|\b(?-i:enospc)\b|disk (is )?full|table \S+ is full"
+        r"|(insufficient|not enough) shared memory",
+        _no_space,
+    ),
 )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
 import re
 
 from backends.diagnosis.fix import NO_FIX, Fix
@@ -11,16 +10,15 @@ from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.rules import is_typo
-from backends.diagnosis.why.stages.program.log import CONFIG_FILE, LogRule, error_line, excerpt
+from backends.diagnosis.why.stages.program import configs
+from backends.diagnosis.why.stages.program.log import LogRule
 from backends.model.spec import mapping
-from backends.util import quoting
 from backends.util.wording import listing
 
 _NAME = r"(?<![\w/.-])[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b"
 _SHORT_NAME = (
     r"(?:(?:variable:?|KeyError:) ['\"]?|(?:^|: |\$)(?=\w+(?:: | is | must | env)))(?!ERROR|FATAL)([A-Z]{3,})\b"
 )
-_NO_DOTENV = "docker stack deploy does not read .env: export the variable first."
 _UNSET = (
     r"not (been )?(set|defined|specified|provided)|unset|unbound variable|undefined|missing|required|KeyError|is empty"
     r"|(must|need to|please) (be )?(set|specif|defin|provid)|not be empty|resolve placeholder|variable.* not found"
@@ -34,16 +32,19 @@ def empty_variables(case: Case) -> list[str]:
 
 def empty_value(case: Case) -> Explanation | None:
     """Suspects the empty variables that share a word with the error, or all if it is about an empty value."""
-    error, empty = error_line(excerpt(case.log)), empty_variables(case)
+    error, empty = case.error.summary if case.error else "", empty_variables(case)
     words = set(re.findall("[A-Z]{3,}", error.upper())) - {"ERROR", "FILE", "LOG", "APP"}
     names = [name for name in empty if words.intersection(name.upper().split("_"))]
     names = names or (empty if re.search(r"""\s(''|"")|\bempty\b""", error) else [])
     if not names or not case.task.failed:
         return None
-    message = f"{listing(names)} {'are' if names[1:] else 'is'} empty, and the program logs: {error.strip()}"
-    return Explanation(
-        Cause.VARIABLE_MISSING, message, (), _set_all(case, names), _NO_DOTENV * bool(case.service.stack)
-    )
+    message = f"{listing(names)} {'are' if names[1:] else 'is'} empty, and the program logs: {case.quote(error)}"
+    return Explanation(Cause.VARIABLE_MISSING, message, (), _set_all(case, names), _dotenv_advice(case))
+
+
+def _dotenv_advice(case: Case) -> str:
+    is_in_stack = case.in_swarm and case.service.stack
+    return "docker stack deploy does not read .env: export the variable first." if is_in_stack else ""
 
 
 def _set_all(case: Case, names: list[str]) -> Fix:
@@ -58,7 +59,7 @@ def _npm_script(case: Case, match: re.Match[str]) -> Explanation:
     if near and "npm" in words:
         fix = fixes.set_command(case, (*words[: words.index("npm")], "npm", "run", near[0]))
     evidence = (f"Its scripts are {listing(scripts)}.",) if scripts else ()
-    advice = "Run one of its scripts with --args 'npm run SCRIPT', or add this one."
+    advice = "Run one of its scripts with the command npm run SCRIPT, or add this one."
     return Explanation(Cause.BAD_ARGUMENT, f"package.json has no script {name}", evidence, fix, advice, bool(scripts))
 
 
@@ -69,7 +70,7 @@ def _no_value(case: Case, match: re.Match[str]) -> Explanation | None:
         return None
     at = words.index(option) + 1
     fix = case.update("--args", fixes.command_text((*words[:at], "VALUE", *words[at:])), placeholders=("VALUE",))
-    advice = _NO_DOTENV * bool(case.service.stack)
+    advice = _dotenv_advice(case)
     return Explanation(Cause.BAD_ARGUMENT, f"no value follows the option {option}", (), fix, advice, True)
 
 
@@ -113,7 +114,7 @@ def _unset(case: Case, match: re.Match[str]) -> Explanation | None:
         advice = f"Check that {path} is attached and not empty, or export {name} from it in the entry point."
         return Explanation(cause, message, (), fixes.set_variable(case, name, ""), advice)
     if name in variables:
-        advice = _NO_DOTENV * bool(case.service.stack)
+        advice = _dotenv_advice(case)
         if others := [other for other in empty_variables(case) if other != name]:
             advice = f"Also empty: {listing(others)}. {advice}".strip()
         return Explanation(
@@ -122,7 +123,7 @@ def _unset(case: Case, match: re.Match[str]) -> Explanation | None:
     message, value = f"the required variable {name} is not set", ""
     if close := [other for other in own if is_typo(name, other)]:
         message, value = f"{message}, but {own[close[0]]} is", variables[own[close[0]]]
-    evidence = (f"The service's environment has no {name}.",)
+    evidence = (f"Its environment has no {name}.",)
     return Explanation(
         cause, message, evidence, fixes.set_variable(case, name, value), confirmed=is_sure or bool(close)
     )
@@ -202,36 +203,6 @@ def _no_discovery(case: Case, match: re.Match[str]) -> Explanation:
     return Explanation(Cause.VARIABLE_MISSING, "the required discovery settings are not set", (), fix, advice)
 
 
-def _syntax(case: Case, match: re.Match[str]) -> Explanation | None:
-    if re.search("host not found|resolve|connect(ion)? |SQL", match.string):
-        return None
-    attached, text = process.attached_files(case), "\n".join((match.string, *case.log[:-8:-1]))
-    paths = [case.absolute(path) for path in re.findall(r"[\w./-]*[/.][\w-]+", text)]
-    own = [path for path, file in attached.items() if file.kind == "config"]
-    own += [mount.target for mount in case.service.mounts if re.search(CONFIG_FILE, mount.target)]
-    named = [path for path in paths if path in attached or path in own or re.search(CONFIG_FILE, path)]
-    if not named and (len(own) != 1 or not re.search("(?i)conf|yaml|json|toml", text)):
-        return None
-    path = (named or own)[0]
-    position = re.search(rf"{re.escape(posixpath.basename(path))}:(\d+)|(?<!\.py\", )\bline:? (\d+)", text)
-    number = int(position[1] or position[2]) if position else 0
-    file, mount, fix = attached.get(path), process.mount_at(case, path), NO_FIX
-    if file:
-        source, fix = str(file), fixes.reattach(case, file, source="NEW_NAME")
-        advice = (
-            f"First store the corrected file: {quoting.command_line('docker', file.kind, 'create', 'NEW_NAME', 'FILE')}"
-        )
-    elif mount and (folder := process.host_path(case, mount)):
-        source = f"{folder}{path.removeprefix(mount.target)} on {case.node}"
-        advice = f"Correct {source}."
-    else:
-        source, advice = path, f"Correct {path}, or the template that it is made from."
-    lines = process.text_of(case, path).splitlines()
-    message = f"{source} has an error{f' in line {number}' if number else ''}"
-    message += ": it must end with a newline" * ("Missing LF" in text)
-    return Explanation(Cause.CONFIG_SYNTAX, message, (), fix, advice, bool(named and lines))
-
-
 LOG_RULES: tuple[LogRule, ...] = (
     (r"both (\w+) and (\1_+FILE) are set", _exclusive),
     (r'^npm .*missing script: "?([\w:.-]+)', _npm_script),
@@ -242,13 +213,7 @@ LOG_RULES: tuple[LogRule, ...] = (
         r"(?:option|flag|argument|variable|parameter)s?|provided but not defined|field not found, node)\W+(\w[\w.-]*)",
         _argument,
     ),
-    (
-        r"syntax ?error|pars(e|er|ing) ?(error|exception)|(error|failed|unable|cannot) (to )?(pars|unmarshal)"
-        r"|yaml[:.]|toml:|JSONDecodeError|contains errors|invalid character"
-        r"|(unknown|bad|invalid) (directive|variable|config)|\[emerg\](?!.*failed).* in /\S+:\d+"
-        r"|section in configuration|without preceding group|\bparsing \[|field not found|No MPM loaded",
-        _syntax,
-    ),
+    (configs.REJECTED, configs.rejected),
     (r"default discovery settings are unsuitable", _no_discovery),
     (_UNSET, _unset),
     (r"error|fatal|invalid|exception|panic|bad |must be|can.?t|cannot|fail|unknown", _invalid),

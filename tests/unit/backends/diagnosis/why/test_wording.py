@@ -28,7 +28,10 @@ def test_gunicorn_cannot_assign_its_address(host, bind):
 
 
 def test_a_panic_is_quoted_instead_of_the_shutdown():
-    assert "PANIC" in explained("PANIC:  jammed", "LOG:  shutting down due to startup process failure").message
+    assert (
+        "after logging: jammed"
+        in explained("PANIC:  jammed", "LOG:  shutting down due to startup process failure").message
+    )
 
 
 def test_an_entrypoint_may_drop_root():

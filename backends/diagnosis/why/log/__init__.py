@@ -1,0 +1,1 @@
+"""Reads a log as an engineer does: ``records`` groups its lines, and ``errors`` picks the ones that matter."""

@@ -1,0 +1,170 @@
+"""Picks the records that matter: the errors that ended a run, and those that keep repeating."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from itertools import pairwise, takewhile
+from statistics import median
+from typing import NamedTuple
+
+from backends.diagnosis.why.log.records import REQUEST, Level, LogRecord, records, source_lines
+
+#: What a program logs because it is ending, whatever the reason.
+_SHUTDOWN = re.compile(
+    r"(?i)\b(exit(ed|ing)? (normally|unexp|with|code|status)|start-?up failed|npm err(or|!)? (code|a complete|path)"
+    r"|(failed|unable) to start\W*$|failed to boot|HaltServer|shutting down|starting shutdown|is shut down"
+    r"|found in configuration|initiali[sz]ation (aborted|failed)|failed to initialize plugins|registration as a"
+    r"|aborting\W*$|aborting startup|terminating connection|failed to (post process the|load) configuration( file\b|$)"
+    r"|can't continue|exiting\W*$|finished with error)"
+)
+_READY = re.compile(
+    r"(?i)\b(ready (to|for)|listening (on|at)|started|starting|continuing|falling back|using defaults?)\b"
+)
+#: Shows that the program got past the errors before it.
+_RECOVERED = re.compile(
+    r"(?i)(?<!not )(?<!client )\b(re)?connected\b(?! from| as)|connection (re)?established|\bready (to|for)\b|\bis up\b"
+    r"|recovered|resumed|restored|succe(ss|eded)|completed loading"
+)
+#: What a server logs about its clients.
+_CLIENTS_FAULT = re.compile(
+    r'(?i)^((role|database) "[^"]*" does not exist|\w+ authentication failed for|no pg_hba|access denied for user'
+    r"|the database system is|unsupported frontend|invalid length of startup|connection to client lost)"
+    r"|aborted connection|socket error on client|protocol error|broken pipe|prematurely closed connection, so"
+    r"|(reset by peer|timed out\)) while (reading client|waiting for request|SSL hand)|TLS handshake error"
+    r"|SSL_(do_handshake|read)\(\) failed(?!.*upstream)|client sent|invalid (HTTP )?request|bad request"
+    r"|limiting (requests|connections)|forbidden by rule|no user/password|password mismatch|was not found in"
+    r'|(No such file or directory\)|is forbidden|is not found .*|script unknown".*),'
+    r' client: .*request: "\w+ /(?!index\.| )'
+    r"|\b(status|statusCode|code)\W{1,3}4\d\d\b|\b4\d\d (Not Found|Unauthorized|Forbidden|Method Not)"
+)
+#: The failures of a statement for which the server is to blame.
+_SERVERS_FAULT = re.compile(r"(?i)could not (open|write|extend|resize|create|read|access)|out of (shared )?memory")
+#: Messages that a program logs once, when a lasting state begins.
+_LASTING = re.compile(r"reached (pm\.)?max_children|has no server available")
+_CURL_METER = re.compile(r"\s*(% Total|Dload +Upload|(\d[\d.kMG]* +){8}[\d:-]{7,}(?!.*curl:))")
+#: Records in which to look for the last error, and for the ones that led to it.
+_LAST_RECORDS, _MAX_RECORDS = 15, 80
+_SHOWN_LINES = 10
+#: Seconds for which an error counts as recent, and as going on however often it used to come.
+_RECENT, _FRESH = 600.0, 15.0
+#: Seconds for which a lasting state is assumed to go on.
+_LASTS = 120.0
+
+
+def is_shutdown_noise(record: LogRecord) -> bool:
+    return bool(_SHUTDOWN.search(record.summary))
+
+
+def is_clients_fault(record: LogRecord) -> bool:
+    if record.has_statement:
+        return not _SERVERS_FAULT.search(record.head)
+    return bool(_CLIENTS_FAULT.search(record.summary))
+
+
+def is_error(record: LogRecord, least: Level = Level.ERROR) -> bool:
+    return record.level >= least and not is_shutdown_noise(record) and not is_clients_fault(record)
+
+
+def last_records(log: Sequence[LogRecord]) -> list[LogRecord]:
+    """Returns the end of a run, newest first, back to where the program last made progress before an error."""
+    ending: dict[str, LogRecord] = {}
+    has_error = False
+    for record in log[: -_MAX_RECORDS - 1 : -1]:
+        is_progress = record.level < Level.COMPLAINT and _READY.search(record.head) and not is_shutdown_noise(record)
+        if is_progress if has_error else len(ending) >= _LAST_RECORDS:
+            break
+        ending.setdefault(record.template, record)
+        has_error |= is_error(record)
+    return list(ending.values())
+
+
+def final_errors(log: Sequence[LogRecord], usual: Collection[str] = ()) -> list[LogRecord]:
+    """Returns the errors that ended a run, the likeliest cause first. ``usual`` has the templates of a healthy run.
+
+    That is the first error, since the later ones follow from it. But an uncaught exception or a fatal error is itself
+    the reason for the end, so then only the errors just before it may say more.
+    """
+    ending = [record for record in last_records(log) if record.level is not Level.WARNING]
+    ending = [record for record in ending if not is_shutdown_noise(record)]
+    newest_first = [record for record in ending if is_error(record, Level.COMPLAINT)]
+    newest_first = [record for record in newest_first if record.template not in usual] or newest_first
+    if not newest_first:
+        return []
+    last = next(filter(is_error, newest_first), newest_first[0])
+    if last.exceptions:
+        leading = [last]
+    elif last.level is Level.ERROR:
+        leading = list(filter(is_error, newest_first))
+    else:
+        leading = list(takewhile(newest_first.__contains__, ending[ending.index(last) :]))
+    leading.reverse()
+    leading.sort(key=_is_survived)
+    return list(dict.fromkeys((*leading, *newest_first)))
+
+
+def _is_survived(record: LogRecord) -> bool:
+    return bool(re.search(r"(?i)will retry|retrying|could not open error log", record.head))
+
+
+def first_error(log: Sequence[LogRecord], usual: Collection[str] = ()) -> LogRecord | None:
+    """Returns the record that says best why a run ended: an error or, without any, the last words."""
+    errors = final_errors(log, usual)
+    said = (record for record in reversed(log) if not is_shutdown_noise(record))
+    return errors[0] if errors else next(said, log[-1] if log else None)
+
+
+def error_line(lines: Sequence[str]) -> str:
+    error = first_error(records(without_noise(lines)))
+    return error.summary if error else ""
+
+
+def without_noise(lines: Sequence[str]) -> list[str]:
+    """Drops curl's progress meter, and keeps only the last of equal lines."""
+    return [line for line in dict.fromkeys(lines[::-1]) if line.strip() and not _CURL_METER.match(line)][::-1]
+
+
+def excerpt(log: Sequence[str], error: LogRecord | None = None) -> list[str]:
+    """Returns the last lines without source code, and ``error`` above them if it is not among them."""
+    source = set(source_lines(log))
+    last = without_noise([line for at, line in enumerate(log) if at not in source])[-_SHOWN_LINES:]
+    shown = {line for record in records(last) for line in record.lines}
+    return [error.lines[0], "…", *last[2:]] if error and error.lines[0] not in shown else last
+
+
+class Repetition(NamedTuple):
+    record: LogRecord
+    """The latest."""
+    times: tuple[float, ...]
+    has_recovered: bool
+    """Whether the program has reported a success since."""
+    is_among_successes: bool
+    """Whether the access log has more good responses than these errors, since they began."""
+
+    @property
+    def is_lasting(self) -> bool:
+        return bool(_LASTING.search(self.record.head))
+
+    def goes_on(self, now: float) -> bool:
+        gaps = [later - earlier for earlier, later in pairwise(self.times)]
+        return not self.has_recovered and now - self.times[-1] <= max(
+            _LASTS if self.is_lasting else _FRESH, 3 * median(gaps or [0])
+        )
+
+
+def repetitions(log: Sequence[LogRecord], now: float) -> Iterator[Repetition]:
+    """Groups the recent warnings and errors by template, in the order in which they last occurred."""
+    positions: dict[str, list[int]] = {}
+    for at, record in enumerate(log):
+        is_notable = record.level not in (Level.INFO, Level.NONE)
+        if is_notable and record.time is not None and now - record.time <= _RECENT:
+            positions.setdefault(record.template, []).append(at)
+    calm = [at for at, record in enumerate(log) if record.level < Level.COMPLAINT]
+    recovery = max(
+        (at for at in calm if _RECOVERED.search(log[at].head) and not REQUEST.search(log[at].head)), default=-1
+    )
+    served = [at for at in calm if (request := REQUEST.search(log[at].head)) and request["status"] < "400"]
+    for places in sorted(positions.values(), key=lambda places: places[-1]):
+        times = tuple(log[at].time or 0.0 for at in places)
+        successes = sum(at > places[0] for at in served)
+        yield Repetition(log[places[-1]], times, recovery > places[-1], successes > len(places))

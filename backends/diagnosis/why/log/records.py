@@ -1,0 +1,251 @@
+"""Splits a log into records. A record is one message, with its stack trace, causes and hints."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+from functools import cached_property
+from itertools import pairwise
+
+from backends.util.log_fields import plain_level, structured, without_timestamp
+
+#: Characters of a line that the rules see.
+MAX_LINE = 1000
+
+
+class Level(IntEnum):
+    INFO = 0
+    WARNING = 1
+    NONE = 2
+    """The line has no level, and does not read like an error."""
+    COMPLAINT = 3
+    """The line has no level, but says that something failed."""
+    ERROR = 4
+    FATAL = 5
+
+
+#: By the first three letters of a level's name.
+_LEVELS = {
+    **dict.fromkeys(("TRA", "DEB", "INF", "NOT"), Level.INFO),
+    "WAR": Level.WARNING,
+    **dict.fromkeys(("ERR", "SEV", "CRI", "ALE"), Level.ERROR),
+    **dict.fromkeys(("EME", "FAT", "PAN"), Level.FATAL),
+}
+_FATAL = re.compile(r"(?i)\b(fatal|emerg|panic)\b")
+_ERROR = re.compile(r"(?i)\b(fatal|emerg|panic|crit(ical)?)\b|(error|exception)\b")
+_COMPLAINT = re.compile(
+    r"(?i)\b(fail(s|ed|ure)?|can.?t|cannot|could ?n.?t|could not|unable|invalid|denied|refused|unknown|unrecogni[sz]ed"
+    r"|no such|not found|no space|bad|wrong)\b"
+)
+_WARNING = re.compile(r"(?i)(?<![/-])\b(warn(ing)?|wrn)\b(?![./-])|\"s\":\"W\"")
+_DISMISSED = re.compile(
+    r"(?i)\b(ignor(ed|ing)|skipping|continuing|optional|non-fatal|falling back|using (the |built-in )?defaults?)\b"
+)
+_HARMLESS = re.compile(rf"{_WARNING.pattern}|(?<![/-])\b(info|notice|note|debug)\b(?![./-])|{_DISMISSED.pattern[4:]}")
+#: A line of an access log, whose path and user agent are the client's words.
+REQUEST = re.compile(r'"[A-Z]{3,7} \S+ HTTP/[\d.]+" (?P<status>\d{3})\b')
+
+_FRAME = re.compile(r'\s+(at |File "|from \S+:\d|raise |\.\.\. \d+ |\S+:\d+( \+0x\w+)?$)|#\d+ |\W*$')
+#: Lines that belong to a stack trace, but say nothing.
+_FILLER = re.compile(
+    r"Traceback \(most recent|During handling of|The above exception|Stack trace:|Require stack:|- /|Node\.js v\d"
+    r"|Emitted 'error' event|goroutine \d+ \[|created by |[\w./*()-]+\.[\w*()]+\(.*\)$|\(Background on this error"
+    r"|\s+(code|errno|syscall|path|address|port|hostname|requireStack|\[errors\]): \S+( \S+){0,3}$"
+)
+_EXCEPTION = re.compile(
+    r'\s*(?P<inner>Caused by: |\[cause\]: )?(?:Exception in thread "[^"]*" )?'
+    r"(?P<text>[\w.$]*(?:Error|Exception|Throwable)\b(?: \[\w+\])?(?::.*)?)$"
+)
+#: The further lines of a message of PostgreSQL or its tools.
+_FOLLOW_UP = re.compile(r"(?:\w+: |.{0,80}?\] (?:\S+ )?)?(?P<kind>DETAIL|HINT|CONTEXT|STATEMENT|QUERY|detail|hint): +")
+#: What precedes the message after a level or a timestamp: process IDs and the like.
+_DECORATION = re.compile(r"[\]:\s]*(?:\d+#\d+: (?:\*\d+ )?|\(\d+\) : |LOG: +|[#*] )?")
+_REDIS = re.compile(r"\d+:[MCSX] \d\d \w{3} \d{4} [\d:.]+ (?P<level>[#*.-]) ")
+#: The fields of a structured line that hold the error itself, a stack trace, or nothing about the error.
+_ERROR_FIELD = re.compile(r"(?i)(?:err|error|exception|reason|cause)(?:\.(?:message|msg))?")
+_STACK_FIELD = re.compile(r"(?i)(?:.*\.)?(?:stack|stack_?trace|traceback|exc_info)")
+_IDLE_FIELD = re.compile(r"caller|source|logger|component|pid|hostname|v|(?:err|error|request|req|resp_headers)\..*")
+
+
+@dataclass(frozen=True)
+class LogRecord:
+    head: str
+    """Its first line. A structured one is written out as text."""
+    level: Level
+    exceptions: tuple[str, ...] = ()
+    """From the outermost to the innermost cause."""
+    details: tuple[str, ...] = ()
+    hint: str = ""
+    """The program's own advice."""
+    has_statement: bool = False
+    """Whether it is about a client's SQL statement."""
+    time: float | None = None
+
+    @property
+    def lines(self) -> tuple[str, ...]:
+        """All that it says, with the innermost cause first."""
+        return tuple(dict.fromkeys((*reversed(self.exceptions), self.head, *self.details)))
+
+    @property
+    def is_dismissed(self) -> bool:
+        """Whether the program says that it can do without, whatever the level."""
+        return bool(_DISMISSED.search(self.head))
+
+    @cached_property
+    def text(self) -> str:
+        return "\n".join(self.lines)
+
+    @cached_property
+    def summary(self) -> str:
+        """One line, without the timestamp and the level."""
+        outer, inner = self.exceptions[:1], self.exceptions[1:][-1:]
+        if inner and inner[0].partition(": ")[2] not in ("", outer[0].partition(": ")[2]):
+            return f"{inner[0]} (the cause of {outer[0].partition(':')[0]})"
+        first = outer[0] if outer else _message(self.head)
+        return " ".join((first, *(line.strip() for line in self.details[:3])))
+
+    @cached_property
+    def template(self) -> str:
+        """Equal for the repetitions of a message."""
+        return re.sub(r"\b[\da-f]*\d[\da-f]*\b|\d+", "0", re.split(r", client: |  \w+=", self.summary)[0])
+
+
+def _message(line: str) -> str:
+    word, end = plain_level(line)
+    redis = _REDIS.match(line)
+    is_sentence = word.istitle() and line[end - len(word) - 1 : end - len(word)] != "["  # "Error opening a file"
+    rest = line[redis.end() :] if redis else line[end:] if word and not is_sentence else without_timestamp(line)
+    return _DECORATION.sub("", rest, count=1).strip() or line
+
+
+def _level(line: str) -> Level:
+    word, end = plain_level(line)
+    if word and not (word.upper() == "TRACE" and not word.isupper()):
+        return Level.FATAL if _FATAL.match(line, end + 1) else _LEVELS[word[:3].upper()]
+    if REQUEST.search(line):
+        return Level.INFO
+    error, harmless = _ERROR.search(line), _HARMLESS.search(line)
+    if harmless and not (error and error.start() < harmless.start()):
+        return Level.WARNING if _WARNING.search(line) else Level.INFO
+    if error:
+        return Level.FATAL if _FATAL.search(line) else Level.ERROR
+    return Level.COMPLAINT if _COMPLAINT.search(line) else Level.NONE
+
+
+class _Reader:
+    """Collects the lines of one record."""
+
+    def __init__(self, head: str, time: float | None, level: Level | None = None) -> None:
+        self._head, self._time = head, time
+        self._level = _level(head) if level is None else level
+        self._exceptions: list[str] = []
+        self._details: list[str] = []
+        self._hint, self._kind = "", ""
+        self._in_traceback = self._is_python = False
+        if head.startswith("Traceback ("):
+            self._head, self._level = "", Level.ERROR
+            self._in_traceback = self._is_python = True
+        elif exception := _EXCEPTION.match(head):
+            self._exceptions.append(exception["text"].rstrip(": "))
+
+    def takes(self, line: str) -> bool:
+        """Adds a line, if it continues this record."""
+        if line.startswith("Traceback ("):
+            return self._takes_traceback()
+        if line.startswith(("During handling of", "The above exception")):
+            self._kind = "chain"
+            return True
+        if self._in_traceback:
+            return self._takes_in_traceback(line)
+        if _FRAME.match(line) or _FILLER.match(line):
+            return True
+        if follow_up := _FOLLOW_UP.match(line):
+            self._kind = follow_up["kind"].upper()
+            self._add_follow_up(line[follow_up.end() :])
+            return True
+        exception, is_indented = _EXCEPTION.match(line), line[0].isspace()
+        is_announced = self._level >= Level.WARNING and self._level is not Level.NONE and not self._exceptions
+        if exception and (exception["inner"] or is_indented or (is_announced and "." in exception["text"].split()[0])):
+            self._exceptions.append(exception["text"].rstrip(": "))
+        elif is_indented or self._continues_config_error(line):
+            self._add_follow_up(line)
+        else:
+            return False
+        return True
+
+    def _takes_traceback(self) -> bool:
+        is_announced = self._level in (Level.WARNING, Level.ERROR, Level.FATAL) and not self._exceptions
+        self._in_traceback = is_announced or self._kind == "chain"
+        self._is_python |= self._in_traceback
+        self._kind = ""
+        return self._in_traceback
+
+    def _takes_in_traceback(self, line: str) -> bool:
+        """Python's frames and their source lines are indented, and the exception follows them."""
+        if not line[0].isspace() and not plain_level(line)[0].isupper():
+            self._exceptions.insert(0, line)
+            self._in_traceback = False
+        return True
+
+    def _continues_config_error(self, line: str) -> bool:
+        """Redis prints the position, the line and the reason below its heading."""
+        return "FATAL CONFIG FILE ERROR" in self._head and len(self._details) < 3 and "FATAL CONFIG" not in line
+
+    def _add_follow_up(self, text: str) -> None:
+        if self._kind == "HINT":
+            self._hint = f"{self._hint} {text.strip()}".strip()
+        elif self._kind not in ("STATEMENT", "QUERY"):
+            self._details.append(text)
+
+    def record(self) -> LogRecord:
+        head = self._head or next(iter(self._exceptions), "Traceback (most recent call last)")
+        has_statement = self._kind in ("STATEMENT", "QUERY")
+        exceptions, details = tuple(self._exceptions), tuple(self._details)
+        return LogRecord(head, self._level, exceptions, details, self._hint, has_statement, self._time)
+
+
+def _structured_reader(line: str, time: float | None) -> _Reader | None:
+    if (parsed := structured(line)) is None:
+        return None
+    errors = [value for name, value in parsed.fields if _ERROR_FIELD.fullmatch(name)]
+    stacks = [value for name, value in parsed.fields if _STACK_FIELD.fullmatch(name)]
+    others = (
+        f"  {name}={value}"
+        for name, value in parsed.fields
+        if not any(field.fullmatch(name) for field in (_ERROR_FIELD, _STACK_FIELD, _IDLE_FIELD))
+    )
+    first, *more = ": ".join(filter(None, dict.fromkeys((parsed.message, *errors)))).splitlines() or [""]
+    head = f"{first}{''.join(others)}".strip()[:MAX_LINE] or line[:MAX_LINE]
+    level = _LEVELS.get(parsed.level[:3]) if parsed.level else _level(line[:MAX_LINE])
+    reader = _Reader(head, time, level)
+    causes = (text for stack in stacks for text in stack.splitlines() if not errors or "Caused by" in text)
+    for text in (*(f" {text}" for text in more), *causes):
+        if text.strip():
+            reader.takes(text[:MAX_LINE])
+    return reader
+
+
+def source_lines(lines: Sequence[str]) -> Iterator[int]:
+    """Yields the positions of the source code in stack traces, and of the carets below it."""
+    for at, (line, following) in enumerate(pairwise((*lines, ""))):
+        is_underlined = re.fullmatch(r"\s*[~^]+\s*", following) and not plain_level(line)[0].isupper()
+        is_below_frame = at and lines[at - 1].startswith('  File "') and line.startswith("    ")
+        if is_underlined or is_below_frame or re.fullmatch(r"\s*[~^]+\s*", line):
+            yield at
+
+
+def records(lines: Sequence[str], times: Sequence[float | None] = ()) -> tuple[LogRecord, ...]:
+    """``times`` has one entry for each line, or none."""
+    readers: list[_Reader] = []
+    source = set(source_lines(lines))
+    for at, line in enumerate(lines):
+        if at in source or not line.strip():
+            continue
+        time, text = times[at] if times else None, line[:MAX_LINE].rstrip()
+        if reader := _structured_reader(line, time):
+            readers.append(reader)
+        elif not (readers and readers[-1].takes(text)) and not _FRAME.match(text):
+            readers.append(_Reader(re.sub(r'\\(?=")', "", text), time))
+    return tuple(reader.record() for reader in readers)

@@ -1,0 +1,98 @@
+"""Compares the ports to which traffic is sent with those on which the program listens."""
+
+from __future__ import annotations
+
+import re
+
+from backends.change.service.ports import show_port
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.fix import NO_FIX, Fix
+from backends.diagnosis.trace.listeners import likely_port, refusal
+from backends.diagnosis.why.case import Case
+from backends.diagnosis.why.causes import ServiceCause as Cause
+from backends.diagnosis.why.diagnosis import Explanation
+from backends.diagnosis.why.queries import Bindings, ListenersQuery
+from backends.diagnosis.why.stages.listening import bindings, opening, routed, sockets_text
+from backends.diagnosis.why.stages.program.configs import places_of
+from backends.diagnosis.why.stages.running.result import CheckResult
+from backends.state.mentions import mentioned
+from backends.util.wording import duration, listing
+
+#: Seconds in which a program that has not said that it is ready may still open its ports.
+_START_UP = 60.0
+
+
+def check(case: Case) -> CheckResult:
+    if any(network.network_name == "host" for network in case.task.networks):
+        return CheckResult(unknown="Its ports were not checked, because it shares the node's network.")
+    if (sockets := bindings(case, case.task)) is None:
+        has_answer = case.answers.get(ListenersQuery(case.task.node_id, case.task.container_id), ...) is None
+        return CheckResult(unknown=f"Its sockets cannot be read on {case.node}." * has_answer)
+    seen = f"it listens on {sockets_text(sockets) or 'no TCP port'}"
+    tcp = {one.target for one in case.service.ports if one.protocol == "tcp"}
+    other_protocols = {one.target for one in case.service.ports} - tcp
+    wanted = {port: source for port, source in routed(case).items() if port not in other_protocols}
+    refused = {port: cause for port in wanted if (cause := refusal(sockets, port))}
+    if not refused:
+        return _for_peers(case, sockets, seen)
+    port = min(refused, key=lambda port: refused[port] is not FaultCause.LISTENS_ON_LOOPBACK)
+    if refused[port] is FaultCause.LISTENS_ON_LOOPBACK:
+        return CheckResult(problem=_on_loopback(case, sockets, port, f"port {port} is {wanted[port]}"))
+    age = case.now - (case.task.since or 0.0)
+    is_ready = sockets or case.logged(r"(?i)\bready to\b|\bready for\b|listening (on|at)|start worker process")
+    if age < _START_UP and not is_ready:
+        return CheckResult(doubts=(f"nothing listens on port {port} yet, {duration(age)} after its start",))
+    if len(refused) < len(wanted):  # the program works, and a port may be published for later use
+        return CheckResult(seen, doubts=(f"nothing listens on port {listing([*map(str, refused)])}, {wanted[port]}",))
+    return CheckResult(problem=_closed(case, sockets, port, wanted[port]))
+
+
+def _for_peers(case: Case, sockets: Bindings, seen: str) -> CheckResult:
+    """Without a route, loopback matters only if others are meant to connect."""
+    if not sockets or not all(refusal(sockets, port) for port in sockets):
+        return CheckResult(seen)
+    for other in case.snapshot.services.values():
+        for mention in mentioned(other, case.snapshot):
+            if mention.service.id == case.service.id and mention.host.certain:
+                port = mention.host.port if mention.host.port in sockets else likely_port(sockets)
+                need = f"{other.name} names it in {mention.host.variable}"
+                return CheckResult(problem=_on_loopback(case, sockets, port, need))
+    return CheckResult(doubts=(f"{seen}, which nothing outside its container can reach",))
+
+
+def _on_loopback(case: Case, sockets: Bindings, port: int, need: str) -> Explanation:
+    message = f"it listens only on {sockets_text({port: sockets[port]})}, which nothing outside its container can reach"
+    fix, advice = opening(case, port)
+    return Explanation(Cause.ON_LOOPBACK, message, (need,), fix, advice, True)
+
+
+def _closed(case: Case, sockets: Bindings, port: int, source: str) -> Explanation:
+    reachable = [one for one in sockets if not refusal(sockets, one)]
+    message = (
+        f"nothing listens on port {port}, {source}; the program listens on {sockets_text(sockets) or 'no TCP port'}"
+    )
+    advice = f"Make it listen on 0.0.0.0:{port}."
+    evidence: tuple[str, ...] = ()
+    if not reachable and (place := next(places_of(case, "(?:listen|bind|port|socket)"), None)):
+        evidence = (f"{place} has {place.value}",) if re.match(r"/|unix:|\d", place.value) else ()
+    if len(reachable) != 1:
+        advice += f" Or send the traffic to one of the ports {listing([*map(str, reachable)])}." * bool(reachable)
+        return Explanation(Cause.PORT_CLOSED, message, evidence, NO_FIX, advice, True)
+    advice = f"Or make it listen on port {port}."
+    return Explanation(Cause.PORT_CLOSED, message, (), _retargeting(case, port, reachable[0]), advice, True)
+
+
+def _retargeting(case: Case, old: int, new: int) -> Fix:
+    flags: list[str] = []
+    for one in case.service.ports:
+        if (one.target, one.protocol) == (old, "tcp"):
+            port = {"TargetPort": old, "PublishedPort": one.published, "Protocol": "tcp", "PublishMode": one.mode}
+            flags += "--publish-rm", show_port(port), "--publish-add", show_port(port | {"TargetPort": new})
+    warning = f"Port {new} can then be reached from outside." * bool(flags)
+    for name, value in case.service.labels.items():
+        if (
+            name.startswith(("traefik.", "caddy"))
+            and (changed := re.sub(rf"(^|upstreams ){old}\b", rf"\g<1>{new}", value)) != value
+        ):
+            flags += "--label-add", f"{name}={changed}"
+    return case.update(*flags).warned(warning)
