@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from datetime import UTC, datetime
 
 #: Meaning of a container's exit code (shell and engine conventions, 128 + signal).
 EXIT_MEANINGS = {
@@ -125,6 +126,21 @@ def duration(seconds: float) -> str:
         if whole >= size:
             return f"{whole // size} {unit}"
     return f"{whole} s"
+
+
+def stamp(when: float | None) -> str | None:
+    """Formats a Unix time as ISO 8601 in UTC (``2026-01-31T14:32:07.123Z``); ``None`` if unknown or invalid."""
+    if when is None:
+        return None
+    try:
+        text = datetime.fromtimestamp(when, UTC).isoformat(timespec="milliseconds")
+    except OverflowError, OSError, ValueError:
+        return None
+    return text.replace("+00:00", "Z")
+
+
+def shortened(text: str, width: int) -> str:
+    return text if len(text) <= width else f"{text[: width - 1]}…"
 
 
 def bracketed(host: str) -> str:

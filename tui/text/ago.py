@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import datetime, timedelta, tzinfo
 
 from backends.util import wording
+from backends.util.wording import stamp as stamp
 
 _MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86_400, 365 * 86_400
 
@@ -101,17 +102,6 @@ def _to_datetime(when: float, zone: tzinfo | None) -> datetime:
         return datetime.fromtimestamp(when, zone).astimezone(zone)
     except OverflowError, OSError, ValueError:
         return datetime.fromtimestamp(0, zone).astimezone(zone)
-
-
-def stamp(when: float | None) -> str | None:
-    """Formats a Unix time as ISO 8601 in UTC (``2026-01-31T14:32:07.123Z``); ``None`` if unknown or invalid."""
-    if when is None:
-        return None
-    try:
-        text = datetime.fromtimestamp(when, UTC).isoformat(timespec="milliseconds")
-    except OverflowError, OSError, ValueError:
-        return None
-    return text.replace("+00:00", "Z")
 
 
 def size(count: float | None) -> str:

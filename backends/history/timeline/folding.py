@@ -39,7 +39,7 @@ from backends.model import Key, Kind
 from backends.model.snapshot import Caches
 from backends.state.mentions import mentioned
 from backends.util.redaction import redacted_text
-from backends.util.wording import plural
+from backends.util.wording import plural, shortened
 
 #: Incidents that start within this many seconds of each other happened at the same time.
 _SAME_TIME = 30.0
@@ -185,12 +185,8 @@ def _earlier_downtime(past: Past, service_id: str, period: Downtime) -> Incident
     )
 
 
-def _shortened(text: str, limit: int) -> str:
-    return text if len(text) <= limit else f"{text[: limit - 1]}…"
-
-
 def _safe(text: str) -> str:
-    return text and _shortened(redacted_text(text), _MAX_TEXT)
+    return text and shortened(redacted_text(text), _MAX_TEXT)
 
 
 def _safe_observation(seen: Observation) -> Observation:
@@ -200,7 +196,7 @@ def _safe_observation(seen: Observation) -> Observation:
     redacted.
     """
     text = seen.text if seen.source == TASK_HISTORY else redacted_text(seen.text)
-    return replace(seen, text=_shortened(text, _MAX_EVIDENCE_TEXT))
+    return replace(seen, text=shortened(text, _MAX_EVIDENCE_TEXT))
 
 
 def _presentable(incident: Incident) -> Incident:

@@ -121,7 +121,7 @@ def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
         else:
             context = ssl.create_default_context(cafile=material.ca)
             if material.ca is None:
-                _trust_system_roots(context)
+                trust_system_roots(context)
             # By default, Python requires extensions that certificates made by Docker's own guide lack.
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if material.cert is not None and material.key is not None:
@@ -137,7 +137,7 @@ def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
     return context
 
 
-def _trust_system_roots(context: ssl.SSLContext) -> None:
+def trust_system_roots(context: ssl.SSLContext) -> None:
     if "SSL_CERT_DIR" not in os.environ and os.path.isdir(_DEBIAN_ROOTS):
         context.load_verify_locations(capath=_DEBIAN_ROOTS)
     if os.path.exists(_RED_HAT_ROOTS):
