@@ -1,1 +1,3 @@
-"""Tasks that are not a single docker command: files, port forwards, disk usage, image checks and joining."""
+"""Tasks that are not a single docker command: files, port forwards, disk usage, image checks, joining and
+notifications.
+"""

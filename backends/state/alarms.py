@@ -30,8 +30,10 @@ STARTUP_GRACE = 10.0
 _NO_METRICS_RECHECK = 5.0
 #: Maximum number of resolved alarms kept.
 MAX_RESOLVED = 200
-#: Notification channels: terminal bell, on-screen message, terminal notification, command.
+#: The UI's notification channels: terminal bell, on-screen message, terminal notification, command.
 CHANNELS = ("bell", "message", "terminal", "command")
+#: The channel that only the recorder uses. It also runs the command.
+WEBHOOK = "webhook"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

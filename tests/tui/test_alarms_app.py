@@ -247,7 +247,7 @@ async def test_a_missing_command_is_named(tmp_path: Path, monkeypatch: pytest.Mo
 
 
 async def test_a_command_that_hangs_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tui.app.alarms.COMMAND_TIMEOUT", 0.2)
+    monkeypatch.setattr("backends.operations.notify.command.COMMAND_TIMEOUT", 0.2)
     async with stage(command=("/bin/sleep", "1000")) as s:
         await s.fire_alarm()
         await until(s.pilot, lambda: bool(s.watch.state.failures))

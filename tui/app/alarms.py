@@ -6,11 +6,7 @@ The checks keep running while another cluster is on screen, and while a shell or
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import json
 import os
-import signal
-import tempfile
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -18,14 +14,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from backends.model import Changes, Key, Kind, LinkState
+from backends.model import Changes, Kind, LinkState
 from backends.model.api import Interest
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
-from backends.util import folders, programs
+from backends.util import folders
 from backends.util.wording import listing
 from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
-from tui.text.ago import stamp
 from tui.text.clean import clean
 from tui.views.bridge import COSTLY
 from tui.views.details.objects import get
@@ -40,8 +35,8 @@ CHECK_INTERVAL = 1.0
 #: After a costly check, or over ``FLOOD_EVENTS`` Docker events, the interval is ``FLOOD_CHECK_INTERVAL`` seconds.
 #: More than ``MAX_PENDING_EVENTS`` unchecked events are evaluated at once, before the event history drops them.
 FLOOD_CHECK_INTERVAL, FLOOD_EVENTS, MAX_PENDING_EVENTS = 3.0, 600, 3000
-#: Timeout of the user's command in seconds, and how many may run concurrently.
-COMMAND_TIMEOUT, MAX_COMMANDS = 10.0, 4
+#: How many of the user's commands may run concurrently.
+MAX_COMMANDS = 4
 #: Maximum number of alarms listed in one message.
 _MAX_LISTED = 4
 
@@ -53,7 +48,7 @@ class AlarmWatcher:
         self._workspace, self._session = workspace, workspace.session
         settings = workspace.settings.alarms
         self.state = Alarms(rules=settings.rules)
-        self._command = tuple(map(folders.expand, settings.command))
+        self._command = settings.command
         self._seen = self._session.cluster.events.total
         self._unread: tuple[Alarm, ...] = ()
         self._more = 0
@@ -156,53 +151,18 @@ class AlarmWatcher:
         toast.show_alarms(self._workspace, listed, style, f"{key} {action}" if key else ":alarms")
 
     async def _run(self, alarm: Alarm) -> None:
-        """Runs the user's alarm command without a shell, passing the alarm as JSON on stdin.
+        from backends.operations.notify.command import run_command
+        from backends.operations.notify.notification import DeliveryFailed, of_alarm
 
-        Text from the swarm never goes into the command's arguments.
-        """
-        program, *args = self._command
-        payload = {
-            "rule": alarm.rule,
-            "kind": alarm.key.kind.value,
-            "id": alarm.key.id,
-            "name": alarm.name,
-            "status": "critical" if alarm.severity == "err" else "warning",
-            "text": alarm.reason,
-            "error": alarm.error,
-            "since": stamp(alarm.since),
-            "context": self._session.context,
-        }
         failure = ""
         async with self._command_slots:
-            with tempfile.TemporaryFile() as errors:
-                try:
-                    process = await asyncio.create_subprocess_exec(
-                        program,
-                        *args,
-                        stdin=asyncio.subprocess.PIPE,
-                        stdout=asyncio.subprocess.DEVNULL,
-                        stderr=errors,
-                        start_new_session=True,
-                    )
-                except OSError as error:
-                    failure = programs.why_not_started(program, error)
-                else:
-                    try:
-                        async with asyncio.timeout(COMMAND_TIMEOUT):
-                            await process.communicate(json.dumps(payload).encode() + b"\n")
-                        failure = f"exit {process.returncode}" if process.returncode else ""
-                    except TimeoutError:
-                        failure = f"killed after {COMMAND_TIMEOUT:g} s"
-                    finally:
-                        if process.returncode is None:
-                            with contextlib.suppress(ProcessLookupError):
-                                os.killpg(process.pid, signal.SIGKILL)
-                    errors.seek(0)
-                    stderr_line = errors.read(500).decode("utf-8", "replace").strip().partition("\n")[0]
-                    failure += f": {stderr_line}" if failure and stderr_line else ""
+            try:
+                await run_command(self._command, of_alarm(alarm, self._session.context), "ui")
+            except DeliveryFailed as error:
+                failure = str(error)
         self.state = replace(self.state, failures={**self.state.failures, alarm.id: failure})
         if failure:
-            self._workspace.show_toast(f"Alarm command {os.path.basename(program)} failed: {failure}")
+            self._workspace.show_toast(f"Alarm command {os.path.basename(self._command[0])} failed: {failure}")
 
     # Keys
 
@@ -219,8 +179,9 @@ class AlarmWatcher:
             self._workspace.go(Location("alarms"))
 
     def send_test(self) -> None:
-        key, now, reason = Key(Kind.SWARM, ""), self._session.clock(), "this is a test alarm"
-        self.notify([Alarm(rule="", subject_id="", key=key, name="test", severity="warn", reason=reason, since=now)])
+        from backends.operations.notify.notification import trial_alarm
+
+        self.notify([trial_alarm(self._session.clock())])
 
     def silence(self, alarm: Alarm) -> None:
         """Stops this alarm from firing again for the same object, and saves that choice in the configuration file."""

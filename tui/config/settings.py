@@ -44,6 +44,7 @@ Switch = Literal["auto", "yes", "no"]
 if TYPE_CHECKING:
     from backends.engine.contexts import EndpointSpec
     from backends.model.access.target import NodeMapping
+    from backends.operations.notify.address import Webhook
     from backends.state.alarms import Rule
     from tui.actions.keys.keymap import Keymap
     from tui.config.custom_commands import CustomCommand
@@ -97,12 +98,19 @@ ALARM_SETTINGS = {
         values.PROGRAM,
         "A program and its arguments. It gets the alarm as JSON on stdin, never as arguments, and may run for 10 s.",
     ),
+    "webhook": Setting(
+        values.WEBHOOK, "A Slack, Discord, Mattermost or ntfy URL, to which `dnet-tui record` posts. It is a secret."
+    ),
+    "webhook_format": Setting(
+        one_of(("slack", "discord", "mattermost", "ntfy")), "Needed only if the URL does not show the service."
+    ),
 }
 RULE_SETTINGS = {
     "notify": Setting(
         values.CHANNELS,
         "Any of `bell`, `message` (shown until you press a key), `terminal` (a desktop notification; tmux needs "
-        "`allow-passthrough on`) and `command` (from `[alarms]`).",
+        "`allow-passthrough on`), `command` and `webhook` (both from `[alarms]`). A `webhook` is added to each default "
+        "that is not `none`.",
     ),
     "tell": Setting(values.CHANNELS, "The older name of `notify`."),
     "off": Setting(values.PATTERNS, 'Names that never fire, such as `["test_*"]`. `true` disables the rule.'),
@@ -115,6 +123,7 @@ class AlarmSettings(Struct, frozen=True, kw_only=True):
 
     command: tuple[str, ...] = ()
     """The program to run when an alarm fires, and its arguments."""
+    webhook: Webhook | None = None
     own_rules: tuple[Rule, ...] = ()
     """All rules with the user's changes; empty without an ``[alarms]`` table."""
 
@@ -474,10 +483,13 @@ class _SettingsReader:
         return CustomCommand(name=at[-1], **read)
 
     def _alarms(self, value: Any, at: _SettingPath) -> AlarmSettings:
-        from backends.state.alarms import RULES
+        from backends.state.alarms import RULES, WEBHOOK
 
-        read = self._read(_table(value, "[alarms]"), at, {**ALARM_SETTINGS, **{rule.id: self._rule for rule in RULES}})
-        command = read.pop("command", ())
+        table = _table(value, "[alarms]")
+        read = self._read(table, at, {**ALARM_SETTINGS, **{rule.id: self._rule for rule in RULES}})
+        command, webhook = read.pop("command", ()), read.pop("webhook", None)
+        if (chosen := read.pop("webhook_format", None)) and webhook:
+            webhook = replace(webhook, format=chosen)
         for name, changes in read.items():
             spelling = "notify" if "notify" in changes else "tell"  # "tell" is the old name of "notify"
             if "tell" in changes and "notify" in changes:
@@ -489,8 +501,13 @@ class _SettingsReader:
             if "command" in changes.get("notify", ()) and not command:
                 changes.pop("notify")
                 self._add_fault((*at, name, spelling), 'Requires a program in [alarms]: command = ["~/bin/page.sh"].')
-        rules = tuple(replace(rule, **read.get(rule.id, {})) for rule in RULES)
-        return AlarmSettings(command=command, own_rules=rules)
+            if WEBHOOK in changes.get("notify", ()) and "webhook" not in table:
+                self._add_fault((*at, name, spelling), 'Requires a URL in [alarms]: webhook = "https://…".')
+        defaults = (
+            replace(rule, notify=(*rule.channels, WEBHOOK)) if webhook and rule.channels else rule for rule in RULES
+        )
+        rules = tuple(replace(rule, **read.get(rule.id, {})) for rule in defaults)
+        return AlarmSettings(command=command, webhook=webhook, own_rules=rules)
 
     def _record(self, value: Any, at: _SettingPath) -> RecordSettings:
         return RecordSettings(**self._read(_table(value, "[record]"), at, declared(RecordSettings)))

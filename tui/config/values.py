@@ -134,10 +134,19 @@ def _size(value: Any) -> int:
 def _channels(value: Any) -> tuple[str, ...]:
     from backends.state import alarms
 
-    invalid = next((one for one in value if one not in alarms.CHANNELS), None) if isinstance(value, list) else value
+    channels = (*alarms.CHANNELS, alarms.WEBHOOK)
+    invalid = next((one for one in value if one not in channels), None) if isinstance(value, list) else value
+    if "://" in str(invalid):  # a secret, which must not be repeated
+        raise ValueError('Write "webhook" here, and put the URL in [alarms]: webhook = "https://…".')
     if invalid is not None:
-        raise _unexpected(f"a list of {_quoted(alarms.CHANNELS)}", invalid)
+        raise _unexpected(f"a list of {_quoted(channels)}", invalid)
     return tuple(value)
+
+
+def _webhook(value: Any) -> Any:
+    from backends.operations.notify.address import parse_webhook
+
+    return parse_webhook(value)
 
 
 def _patterns(value: Any) -> tuple[str, ...]:
@@ -179,5 +188,6 @@ AGE = SettingType("duration (h, d)", _seconds(r"[1-9][0-9]{0,3} ?[hd]", 'hours o
 SIZE = SettingType("size (MB, GB)", _size)
 CHANNELS = SettingType("list", _channels)
 PATTERNS = SettingType("boolean, list", _patterns)
+WEBHOOK = SettingType("URL", _webhook)
 PROGRAM = SettingType("list", argv)
 LISTS = SettingType("list", _lists)

@@ -42,8 +42,17 @@ class RecordCommand(EngineCommand):
     uses_files = True
     keeps_running = True
     mentions_unfinished = False
-    exit_codes = {0: "stopped by a signal", 1: "another recorder runs, or the file is unusable"}
-    notes = "Keeps 7 days and 500 MB, unless [record] sets other limits. Waits for an unresponsive engine."
+    no_notify = Switch("send no notifications")
+    test_notify = Switch("send a test notification, and exit")
+    exit_codes = {0: "stopped by a signal", 1: "another recorder runs, the file is unusable, or the test failed"}
+    notes = (
+        "Keeps 7 days and 500 MB, unless [record] sets other limits. Waits for an unresponsive engine. Sends problems "
+        "and recoveries to the webhook or command in [alarms], if there is one."
+    )
+
+    def finish(self) -> None:
+        if self.no_notify and self.test_notify:
+            raise UsageError("--no-notify and --test-notify exclude each other; omit one")
 
 
 class SnapshotCommand(PeriodCommand):

@@ -1,6 +1,6 @@
 """``dnet-tui record``: saves the cluster's state, events and metrics to disk until stopped, for later replay.
 
-Lost connections to nodes are reported on stderr.
+It also sends the configured notifications. Lost connections to nodes are reported on stderr.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from backends.util.errors import PermissionRefused
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.history import RecordCommand
+from tui.headless.recording.notifying import notify, send_test
 from tui.headless.settle import ConnectedCluster, RequiredData, skipped_nodes
 from tui.text.ago import plural
 
@@ -28,12 +29,14 @@ _CHECK_INTERVAL = 1.0
 _EVERYWHERE = RequiredData(frozenset({Kind.CONTAINER}), everywhere=True)
 
 
-async def run(connection: ConnectedCluster, _: RecordCommand) -> int:
+async def run(connection: ConnectedCluster, args: RecordCommand) -> int:
+    if args.test_notify:
+        return await send_test(connection)
     if connection.demo:
         raise UsageError("the demo has its own recording, and is not recorded; omit --demo")
     cluster, settings = connection.cluster, connection.settings
     limits = RecordingLimits(settings.record.max_age, settings.record.max_size)
-    started = asyncio.Event()
+    started, recordings = asyncio.Event(), asyncio.Queue[Path]()
 
     def on_start(path: Path) -> None:
         cluster.watch(RECORDED)
@@ -44,6 +47,7 @@ async def run(connection: ConnectedCluster, _: RecordCommand) -> int:
             f"recording the state, events, metrics, connections, alarms and last log lines of {connection.context} "
             f"to {folders.abbreviate(str(path))}; keeping {age}, in at most {limits.size // 10**6} MB"
         )
+        recordings.put_nowait(path)
 
     recorder = ClusterRecorder(
         cluster,
@@ -54,10 +58,10 @@ async def run(connection: ConnectedCluster, _: RecordCommand) -> int:
         on_start=on_start,
         on_notice=_print_notice,
     )
-    tasks = [
-        asyncio.create_task(work)
-        for work in (recorder.run(), _report_links(cluster, started), CauseReader(cluster).run(), watch_data(cluster))
-    ]
+    jobs = [recorder.run(), _report_links(cluster, started), CauseReader(cluster).run(), watch_data(cluster)]
+    if not args.no_notify:
+        jobs.append(notify(connection, recordings, _print_notice))
+    tasks = [asyncio.create_task(job) for job in jobs]
     try:
         await asyncio.gather(*tasks)
     except asyncio.CancelledError:

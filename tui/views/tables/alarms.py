@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from backends.model import Key, Kind
-from backends.state.alarms import CHANNELS, Alarm, Alarms, Rule
+from backends.state.alarms import CHANNELS, WEBHOOK, Alarm, Alarms, Rule
 from backends.util import folders
 from backends.util.quoting import command_line
 from backends.util.wording import times
@@ -69,8 +69,12 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
     if alarm.fired_at is not None:
         sheet.head("Notified by")
         for channel in rule.channels:
-            error = failed if channel == "command" else ""
-            sheet.fact(channel, (f"{sym('fail')} {error}", "err") if error else (sym("check"), "ok"))
+            if channel == WEBHOOK:
+                sheet.fact(channel, ("only by dnet-tui record", "muted"))
+            elif channel == "command" and failed:
+                sheet.fact(channel, (f"{sym('fail')} {failed}", "err"))
+            else:
+                sheet.fact(channel, (sym("check"), "ok"))
     sheet.head("Mute", ctx.key_hint("m", "mute"))
     if (until := alarms.mutes.get(alarm.id, 0.0)) > ctx.now:
         sheet.text(f"Muted until {clock(until, ctx.now)}.")

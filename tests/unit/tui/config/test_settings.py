@@ -331,10 +331,10 @@ tell = ["bell"]
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ('[alarms.replica]\nfor = "5s"', "alarms.replica: Unknown setting; valid settings are command, replicas, "),
+        ('[alarms.replica]\nfor = "5s"', "alarms.replica: Unknown setting; valid settings are command, webhook, "),
         (
             '[alarms.quorum]\ntell = "bell"',
-            'Expected a list of "bell", "message", "terminal", "command", not "bell".',
+            'Expected a list of "bell", "message", "terminal", "command", "webhook", not "bell".',
         ),
         ('[alarms.memory]\nfor = "5s"', "alarms.memory.for: Unknown setting; valid settings are notify, tell, off"),
         ('[alarms.quorum]\ntell = ["mail"]', 'not "mail".'),
