@@ -17,8 +17,8 @@ GROUP = "Monitor"
 
 class WhyCommand(WithJson):
     name = "why"
-    summary = "explain why a service is down, and how to fix it"
-    usage = ("[SERVICE|STACK|NODE]",)
+    summary = "explain why a service or container does not work, and how to fix it"
+    usage = ("[SERVICE|STACK|NODE|CONTAINER|PROJECT]",)
     changes = False
     runner = "why"
     watched = "node service task network"
@@ -30,8 +30,9 @@ class WhyCommand(WithJson):
         3: "no response, not a manager, or what you named is still starting, updating or stopping",
     }
     notes = (
-        "Without a name, explains everything that is wrong. Changes nothing, and needs only a manager. Waits about a "
-        "second for further evidence from the nodes, or as long as --timeout says."
+        "Without a name, explains everything that Docker reports as wrong. With one, also examines what runs: its "
+        "ports, log, peers, disks, memory and CPU. Changes nothing. Waits about a second for further evidence from "
+        "the nodes, or as long as --timeout says."
     )
 
     @property
