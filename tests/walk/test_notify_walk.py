@@ -94,7 +94,7 @@ def test_each_incident_is_one_problem_and_one_recovery(swarm: Lab) -> None:
     # THEN each incident was told once, with its cause and fix, and without secrets
     names, texts = ("api", "plain", "worker1"), dict(zip(receiver.titles, receiver.accepted, strict=True))
     assert sorted(receiver.titles) == [f"{status}: {name}" for status in ("CRITICAL", "RESOLVED") for name in names]
-    assert "fatal: &lt;!channel&gt; login with ***" in texts["CRITICAL: api"].text
+    assert all("&lt;!channel&gt; login with ***" in texts[f"CRITICAL: {name}"].text for name in names[:2])
     assert "Fix on worker1: systemctl start docker" in texts["CRITICAL: worker1"].text
     assert all(name in texts["CRITICAL: worker1"].text for name in ("db", "cache", "agent"))
     assert not any(PASSWORD in post.text for post in receiver.accepted)
