@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import re
 import sys
 from pathlib import Path
 
@@ -11,12 +9,7 @@ import msgspec
 
 from tests.evidence import store
 from tests.evidence.replay import Player
-
-
-def _anonymous(text: str) -> str:
-    """Removes what the lab's nodes know of their machine: its kernel, and where the proxies' programs are."""
-    text = text.replace(os.uname().release, "6.1.0")
-    return re.sub(r'(?<=")/[^"\s]+/(traefik|caddy|haproxy)(?=")', r"/usr/bin/\1", text)
+from tests.evidence.store import anonymous
 
 
 def main(folder: Path) -> int:
@@ -24,7 +17,7 @@ def main(folder: Path) -> int:
     for family in store.FAMILIES:
         tests = dict(store.load(family))
         for path in (folder / family).glob("*.json"):
-            ((name, test),) = msgspec.json.decode(_anonymous(path.read_text()), type=dict[str, msgspec.Raw]).items()
+            ((name, test),) = msgspec.json.decode(anonymous(path.read_text()), type=dict[str, msgspec.Raw]).items()
             if all(Player(one).outcome() == one.outcome for one in store.decoded(test)):
                 tests[name] = test
             else:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import lzma
+import os
 import re
 import subprocess
 import sys
@@ -25,10 +26,18 @@ _LAB_FILES = (
     "tests/contract/test_firewall_kernel_lab.py",
 )
 FAMILIES = tuple(Path(name).stem for name in _LAB_FILES)
+#: The recordings of real server software, which no lab test of the repository sets up.
+REAL_SOFTWARE = "real_software"
 
 
 class _File(msgspec.Struct, tag_field="version", tag=1):
     tests: dict[str, msgspec.Raw]
+
+
+def anonymous(text: str) -> str:
+    """Removes what the lab's nodes know of their machine: its kernel, and where the proxies' programs are."""
+    text = text.replace(os.uname().release, "6.1.0")
+    return re.sub(r'(?<=")/[^"\s]+/(traefik|caddy|haproxy)(?=")', r"/usr/bin/\1", text)
 
 
 def _path(family: str) -> Path:

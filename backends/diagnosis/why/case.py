@@ -14,7 +14,7 @@ from typing import Any, ClassVar, cast
 
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.log.errors import final_errors, first_error
+from backends.diagnosis.why.log.errors import advice_on, final_errors, first_error
 from backends.diagnosis.why.log.records import MAX_LINE, LogRecord, records
 from backends.diagnosis.why.queries import ContainerFile, FileQuery, InspectQuery, LogQuery, Query, TimedLogQuery
 from backends.model import Healthcheck, Kind, Service, Snapshot, Task
@@ -176,6 +176,10 @@ class Case:
     def record_with(self, line: str) -> LogRecord:
         """Returns the newest record that has one of ``LogRecord.lines``."""
         return next(record for record in reversed(self.records) if line in record.lines)
+
+    def advice_on(self, error: LogRecord) -> str:
+        advice = advice_on(error, self.records)
+        return advice and f"The program says: {self.quote(advice)}."
 
     def quote(self, text: str) -> str:
         """Masks before it shortens, since a part of a secret would not be recognized."""

@@ -172,8 +172,7 @@ def _unexplained(case: Case) -> Explanation:
     message = "the program exits" + f" with code {task.exit_code or 0}" * is_known
     message += f" after logging: {case.quote(error.summary)}" if error else ""
     evidence = (f"empty variables: {listing(empty)}",) if (empty := empty_variables(case)) else ()
-    advice = f"The program suggests: {case.quote(error.hint)}." if error and error.hint else ""
-    return Explanation(ServiceCause.UNEXPLAINED, message, evidence, advice=advice)
+    return Explanation(ServiceCause.UNEXPLAINED, message, evidence, advice=case.advice_on(error) if error else "")
 
 
 def _with_retry(case: Case, explanation: Explanation) -> tuple[Explanation, Fix]:

@@ -9,6 +9,8 @@ from backends.diagnosis.why.causes import ServiceCause, TaskStage
 from backends.model import Key, KnownCause
 
 PROBABLE = "Probable cause: "
+#: Stands for the lines that an excerpt of a log leaves out.
+GAP = "…"
 
 
 def joined_advice(*parts: str) -> str:

@@ -96,6 +96,8 @@ class WhyEntry:
         if not (self.is_problem or has_cause or (diagnosis.error and self.key.kind is Kind.CONTAINER)):
             return entry
         is_stopped = self.state == "stopped" and self.key.kind is Kind.SERVICE
+        if self.key.kind is Kind.CONTAINER and self.is_fine and not self.is_running:
+            entry = replace(entry, state="failed")
         return replace(
             entry,
             is_problem=not is_stopped,

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from backends.diagnosis.fix import Fix, FixTarget
-from backends.diagnosis.why.diagnosis import PROBABLE
+from backends.diagnosis.why.diagnosis import GAP, PROBABLE
 from backends.model import Key, Kind, Snapshot
 from backends.state.placement import NodeVerdict, Placement, Test, why_pending
 from backends.state.projects import is_standalone
@@ -124,9 +124,10 @@ class WhySheet(Sheet):
             self.facts("noticed", examination.doubts)
             self.facts("checked", () if is_brief else examination.checked)
         if diagnosis is not None:
-            self._quoted(
-                "log", [(text, "") for text in diagnosis.log[-(_BRIEF_LOG_LINES if is_brief else _LOG_LINES) :]]
-            )
+            log = diagnosis.log[-_LOG_LINES:]
+            if is_brief:  # an error that is not among the last lines stands above a gap
+                log = log[:_BRIEF_LOG_LINES] if GAP in log else log[-_BRIEF_LOG_LINES:]
+            self._quoted("log", [(text, "") for text in log])
             since = "since it last worked:" if diagnosis.changes_since_working else "by the last update:"
             self.facts("changed", [(since, "muted"), *diagnosis.changes] if diagnosis.changes else ())
         if not is_brief and entry.is_problem:

@@ -124,6 +124,7 @@ def _service(container: Container, spec: Spec, task: Task) -> Service:
 def _spec(container: Container, inspected: Spec, image: Spec) -> Spec:
     """Without ``inspected``, it has only what the list of containers tells."""
     config, host = inspected.get("Config") or {}, inspected.get("HostConfig") or {}
+    check = config.get("Healthcheck")
     inherited = nested(image, "Config", "Env") or ()
     mounts = [
         {"Type": one.type, "Source": one.name or one.source, "Target": one.destination, "ReadOnly": one.read_only}
@@ -143,6 +144,7 @@ def _spec(container: Container, inspected: Spec, image: Spec) -> Spec:
                 "Env": [pair for pair in config.get("Env") or () if pair not in inherited],
                 "User": config.get("User", ""),
                 "Dir": config.get("WorkingDir", ""),
+                "Healthcheck": None if check == nested(image, "Config", "Healthcheck") else check,
                 "TTY": config.get("Tty"),
                 "Mounts": mounts + [{"Type": "tmpfs", "Target": path} for path in host.get("Tmpfs") or ()],
                 "ReadOnly": bool(host.get("ReadonlyRootfs")),

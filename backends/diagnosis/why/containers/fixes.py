@@ -18,12 +18,13 @@ from backends.change.service.requests import ServiceScale, ServiceUpdate
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep, FixTarget
 from backends.diagnosis.why.case import NON_ZERO_EXIT
 from backends.diagnosis.why.containers.case import ContainerCase
-from backends.diagnosis.why.diagnosis import Diagnosis, joined_advice
+from backends.diagnosis.why.diagnosis import Diagnosis
 from backends.model import Container
 from backends.model.spec import nested
 from backends.state.projects import service_of
 from backends.util import quoting
 from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 
 class _Setting(NamedTuple):
@@ -87,7 +88,7 @@ class _Change(NamedTuple):
 def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str, Container]) -> Diagnosis:
     """``containers`` has those of the node, by name."""
     subject, explanation = containers[case.service.name], diagnosis.explanation
-    fix, advice, compose = explanation.fix, [explanation.advice], list[str]()
+    fix, advice, compose = explanation.fix, list[str](), list[str]()
     steps: list[FixStep] = []
     for step in fix.steps:
         request = parse_line(step.command) if step.effects[0].target is FixTarget.MANAGER else None
@@ -97,14 +98,14 @@ def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str
         elif not isinstance(request, ServiceUpdate):
             steps += Fix.of(FixEffect.DOCKER, "docker start", name).steps
         elif (changes := _changes(request)) is None:
-            steps, compose, advice = [], [], advice[:1]
+            steps, compose, advice = [], [], []
             break
         elif all(change.is_live for change in changes):
             steps += _live_steps(changes, containers[name], case)
             compose += _compose_lines(changes, containers[name])
         else:
-            advice.insert(0, _recreating(changes, containers[name]))
-            advice += [fix.warning, *(f"Replace {word} with its value." for word in step.placeholders)]
+            advice.append(_recreating(changes, containers[name]))
+            advice += [f"Replace {listing(step.placeholders)} first." * bool(step.placeholders), fix.warning]
             compose += _compose_lines(changes, containers[name])
     is_local = any(effect.target is not FixTarget.MANAGER for step in steps for effect in step.effects)
     own = replace(fix, steps=tuple(steps), node=fix.node or case.node * is_local) if steps else NO_FIX
@@ -114,7 +115,7 @@ def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str
     return replace(
         diagnosis,
         key=subject.key,
-        explanation=replace(explanation, fix=own, advice=joined_advice(*advice)),
+        explanation=replace(explanation, fix=own, advice="\n".join(filter(None, (*advice, explanation.advice)))),
         error="" if diagnosis.error.startswith(NON_ZERO_EXIT) else diagnosis.error,
         retry=restart if needs_start else NO_FIX,
         compose=tuple(compose),

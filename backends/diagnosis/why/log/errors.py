@@ -8,7 +8,8 @@ from itertools import pairwise, takewhile
 from statistics import median
 from typing import NamedTuple
 
-from backends.diagnosis.why.log.records import REQUEST, Level, LogRecord, records, source_lines
+from backends.diagnosis.why.diagnosis import GAP
+from backends.diagnosis.why.log.records import REQUEST, Level, LogRecord, is_filler, records, source_lines
 
 #: What a program logs because it is ending, whatever the reason.
 _SHUTDOWN = re.compile(
@@ -16,7 +17,7 @@ _SHUTDOWN = re.compile(
     r"|(failed|unable) to start\W*$|failed to boot|HaltServer|shutting down|starting shutdown|is shut down"
     r"|found in configuration|initiali[sz]ation (aborted|failed)|failed to initialize plugins|registration as a"
     r"|aborting\W*$|aborting startup|terminating connection|failed to (post process the|load) configuration( file\b|$)"
-    r"|can't continue|exiting\W*$|finished with error)"
+    r"|can't continue|exiting\W*$|finished with error|could not create the Java Virtual|Program will exit)"
 )
 _READY = re.compile(
     r"(?i)\b(ready (to|for)|listening (on|at)|started|starting|continuing|falling back|using defaults?)\b"
@@ -36,7 +37,18 @@ _CLIENTS_FAULT = re.compile(
     r"|limiting (requests|connections)|forbidden by rule|no user/password|password mismatch|was not found in"
     r'|(No such file or directory\)|is forbidden|is not found .*|script unknown".*),'
     r' client: .*request: "\w+ /(?!index\.| )'
+    r"|^(?!.*(upstream|connect to|server)).*(connection reset|ECONNRESET|EPIPE|ClientAbort|request aborted)"
     r"|\b(status|statusCode|code)\W{1,3}4\d\d\b|\b4\d\d (Not Found|Unauthorized|Forbidden|Method Not)"
+)
+#: A request or a session that went well.
+_SUCCESS = re.compile(
+    r'(?i)HTTP/[\d.]+" [23]\d\d\b|\b(status(_?code)?\W{1,3}|(GET|POST|PUT) \S+ (-> )?)[23]\d\d\b|new client connected'
+    r"|connection authorized|\b(ok|served|processed|succe(ss|eded)\w*)\b"
+)
+#: How a program advises its user.
+_ADVICE = re.compile(
+    r"(?i)\b(you (should|need to|must|can|may)|please|try (to )?\w+ing|consider|make sure|check (that|your|if)"
+    r"|did you mean|either (raise|increase))\b.*"
 )
 #: The failures of a statement for which the server is to blame.
 _SERVERS_FAULT = re.compile(r"(?i)could not (open|write|extend|resize|create|read|access)|out of (shared )?memory")
@@ -45,11 +57,13 @@ _LASTING = re.compile(r"reached (pm\.)?max_children|has no server available")
 _CURL_METER = re.compile(r"\s*(% Total|Dload +Upload|(\d[\d.kMG]* +){8}[\d:-]{7,}(?!.*curl:))")
 #: Records in which to look for the last error, and for the ones that led to it.
 _LAST_RECORDS, _MAX_RECORDS = 15, 80
-_SHOWN_LINES = 10
+_SHOWN_LINES, _LINES_BEFORE = 10, 4
 #: Seconds for which an error counts as recent, and as going on however often it used to come.
 _RECENT, _FRESH = 600.0, 15.0
 #: Seconds for which a lasting state is assumed to go on.
 _LASTS = 120.0
+#: An error that has come back this often after a success is not over with the next one.
+_RELAPSES = 2
 
 
 def is_shutdown_noise(record: LogRecord) -> bool:
@@ -92,7 +106,7 @@ def final_errors(log: Sequence[LogRecord], usual: Collection[str] = ()) -> list[
     if not newest_first:
         return []
     last = next(filter(is_error, newest_first), newest_first[0])
-    if last.exceptions:
+    if last.has_trace:
         leading = [last]
     elif last.level is Level.ERROR:
         leading = list(filter(is_error, newest_first))
@@ -114,6 +128,12 @@ def first_error(log: Sequence[LogRecord], usual: Collection[str] = ()) -> LogRec
     return errors[0] if errors else next(said, log[-1] if log else None)
 
 
+def advice_on(error: LogRecord, log: Sequence[LogRecord]) -> str:
+    """Returns what the program suggests in an error, or right after it."""
+    nearby = (one.summary for one in log[log.index(error) :][:3])
+    return error.hint or next((match[0] for text in nearby if (match := _ADVICE.search(text))), "")
+
+
 def error_line(lines: Sequence[str]) -> str:
     error = first_error(records(without_noise(lines)))
     return error.summary if error else ""
@@ -125,11 +145,15 @@ def without_noise(lines: Sequence[str]) -> list[str]:
 
 
 def excerpt(log: Sequence[str], error: LogRecord | None = None) -> list[str]:
-    """Returns the last lines without source code, and ``error`` above them if it is not among them."""
+    """Returns the last lines without source code: from shortly before ``error``, or with it above them."""
     source = set(source_lines(log))
-    last = without_noise([line for at, line in enumerate(log) if at not in source])[-_SHOWN_LINES:]
-    shown = {line for record in records(last) for line in record.lines}
-    return [error.lines[0], "…", *last[2:]] if error and error.lines[0] not in shown else last
+    last = without_noise([line for at, line in enumerate(log) if at not in source and not is_filler(line)])[
+        -_SHOWN_LINES:
+    ]
+    if error is None:
+        return last
+    starts = [at for at in range(len(last)) if any(error.lines[0] in one.lines for one in records(last[at:]))]
+    return last[max(0, starts[-1] - _LINES_BEFORE) :] if starts else [error.lines[0], GAP, *last[2:]]
 
 
 class Repetition(NamedTuple):
@@ -139,7 +163,7 @@ class Repetition(NamedTuple):
     has_recovered: bool
     """Whether the program has reported a success since."""
     is_among_successes: bool
-    """Whether the access log has more good responses than these errors, since they began."""
+    """Whether it has logged as many good requests as these errors, since they began."""
 
     @property
     def is_lasting(self) -> bool:
@@ -159,12 +183,12 @@ def repetitions(log: Sequence[LogRecord], now: float) -> Iterator[Repetition]:
         is_notable = record.level not in (Level.INFO, Level.NONE)
         if is_notable and record.time is not None and now - record.time <= _RECENT:
             positions.setdefault(record.template, []).append(at)
-    calm = [at for at, record in enumerate(log) if record.level < Level.COMPLAINT]
-    recovery = max(
-        (at for at in calm if _RECOVERED.search(log[at].head) and not REQUEST.search(log[at].head)), default=-1
-    )
-    served = [at for at in calm if (request := REQUEST.search(log[at].head)) and request["status"] < "400"]
+    calm = {at: record.head for at, record in enumerate(log) if record.level < Level.COMPLAINT}
+    recoveries = [at for at, text in calm.items() if _RECOVERED.search(text) and not REQUEST.search(text)]
+    successes = [at for at, text in calm.items() if _SUCCESS.search(text)]
     for places in sorted(positions.values(), key=lambda places: places[-1]):
+        relapses = sum(any(earlier < at < later for at in recoveries) for earlier, later in pairwise(places))
+        has_recovered = any(at > places[-1] for at in recoveries) and relapses < _RELAPSES
+        is_among_successes = sum(at > places[0] for at in successes) >= max(len(places) - 1, 1)
         times = tuple(log[at].time or 0.0 for at in places)
-        successes = sum(at > places[0] for at in served)
-        yield Repetition(log[places[-1]], times, recovery > places[-1], successes > len(places))
+        yield Repetition(log[places[-1]], times, has_recovered, is_among_successes)

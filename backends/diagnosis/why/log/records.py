@@ -37,7 +37,8 @@ _FATAL = re.compile(r"(?i)\b(fatal|emerg|panic)\b")
 _ERROR = re.compile(r"(?i)\b(fatal|emerg|panic|crit(ical)?)\b|(error|exception)\b")
 _COMPLAINT = re.compile(
     r"(?i)\b(fail(s|ed|ure)?|can.?t|cannot|could ?n.?t|could not|unable|invalid|denied|refused|unknown|unrecogni[sz]ed"
-    r"|no such|not found|no space|bad|wrong)\b"
+    r"|no such|no space|bad|wrong|unexpected|unreachable|rejected|duplicate|illegal|unsupported|must|NOAUTH"
+    r"|not (found|allowed|supported|authori[sz]ed|a valid)|too (small|large|long|many|low|high))\b"
 )
 _WARNING = re.compile(r"(?i)(?<![/-])\b(warn(ing)?|wrn)\b(?![./-])|\"s\":\"W\"")
 _DISMISSED = re.compile(
@@ -47,10 +48,10 @@ _HARMLESS = re.compile(rf"{_WARNING.pattern}|(?<![/-])\b(info|notice|note|debug)
 #: A line of an access log, whose path and user agent are the client's words.
 REQUEST = re.compile(r'"[A-Z]{3,7} \S+ HTTP/[\d.]+" (?P<status>\d{3})\b')
 
-_FRAME = re.compile(r'\s+(at |File "|from \S+:\d|raise |\.\.\. \d+ |\S+:\d+( \+0x\w+)?$)|#\d+ |\W*$')
+_FRAME = re.compile(r'\s+(at |File "|from \S+:\d|raise |\.\.\. \d+ |\S+:\d+( \+0x\w+)?$)|#\d+ ')
 #: Lines that belong to a stack trace, but say nothing.
 _FILLER = re.compile(
-    r"Traceback \(most recent|During handling of|The above exception|Stack trace:|Require stack:|- /|Node\.js v\d"
+    r"\W*$|Traceback \(most recent|During handling of|The above exception|Stack trace:|Require stack:|- /|Node\.js v\d"
     r"|Emitted 'error' event|goroutine \d+ \[|created by |[\w./*()-]+\.[\w*()]+\(.*\)$|\(Background on this error"
     r"|\s+(code|errno|syscall|path|address|port|hostname|requireStack|\[errors\]): \S+( \S+){0,3}$"
 )
@@ -79,6 +80,7 @@ class LogRecord:
     details: tuple[str, ...] = ()
     hint: str = ""
     """The program's own advice."""
+    has_trace: bool = False
     has_statement: bool = False
     """Whether it is about a client's SQL statement."""
     time: float | None = None
@@ -104,6 +106,8 @@ class LogRecord:
         if inner and inner[0].partition(": ")[2] not in ("", outer[0].partition(": ")[2]):
             return f"{inner[0]} (the cause of {outer[0].partition(':')[0]})"
         first = outer[0] if outer else _message(self.head)
+        if self.details and not first.endswith((".", ":", "*")):
+            first += ";"
         return " ".join((first, *(line.strip() for line in self.details[:3])))
 
     @cached_property
@@ -143,10 +147,10 @@ class _Reader:
         self._exceptions: list[str] = []
         self._details: list[str] = []
         self._hint, self._kind = "", ""
-        self._in_traceback = self._is_python = False
+        self._in_traceback = self._has_trace = False
         if head.startswith("Traceback ("):
             self._head, self._level = "", Level.ERROR
-            self._in_traceback = self._is_python = True
+            self._in_traceback = self._has_trace = True
         elif exception := _EXCEPTION.match(head):
             self._exceptions.append(exception["text"].rstrip(": "))
 
@@ -159,7 +163,8 @@ class _Reader:
             return True
         if self._in_traceback:
             return self._takes_in_traceback(line)
-        if _FRAME.match(line) or _FILLER.match(line):
+        if _FRAME.match(line) or is_filler(line):
+            self._has_trace |= bool(re.match(r'\s+(at |File ")|#\d', line))
             return True
         if follow_up := _FOLLOW_UP.match(line):
             self._kind = follow_up["kind"].upper()
@@ -178,7 +183,7 @@ class _Reader:
     def _takes_traceback(self) -> bool:
         is_announced = self._level in (Level.WARNING, Level.ERROR, Level.FATAL) and not self._exceptions
         self._in_traceback = is_announced or self._kind == "chain"
-        self._is_python |= self._in_traceback
+        self._has_trace |= self._in_traceback
         self._kind = ""
         return self._in_traceback
 
@@ -203,7 +208,7 @@ class _Reader:
         head = self._head or next(iter(self._exceptions), "Traceback (most recent call last)")
         has_statement = self._kind in ("STATEMENT", "QUERY")
         exceptions, details = tuple(self._exceptions), tuple(self._details)
-        return LogRecord(head, self._level, exceptions, details, self._hint, has_statement, self._time)
+        return LogRecord(head, self._level, exceptions, details, self._hint, self._has_trace, has_statement, self._time)
 
 
 def _structured_reader(line: str, time: float | None) -> _Reader | None:
@@ -227,6 +232,10 @@ def _structured_reader(line: str, time: float | None) -> _Reader | None:
     return reader
 
 
+def is_filler(line: str) -> bool:
+    return bool(_FILLER.match(line))
+
+
 def source_lines(lines: Sequence[str]) -> Iterator[int]:
     """Yields the positions of the source code in stack traces, and of the carets below it."""
     for at, (line, following) in enumerate(pairwise((*lines, ""))):
@@ -246,6 +255,6 @@ def records(lines: Sequence[str], times: Sequence[float | None] = ()) -> tuple[L
         time, text = times[at] if times else None, line[:MAX_LINE].rstrip()
         if reader := _structured_reader(line, time):
             readers.append(reader)
-        elif not (readers and readers[-1].takes(text)) and not _FRAME.match(text):
+        elif not (readers and readers[-1].takes(text)) and re.search(r"\w", text) and not _FRAME.match(text):
             readers.append(_Reader(re.sub(r'\\(?=")', "", text), time))
     return tuple(reader.record() for reader in readers)

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from backends.change.service.aliases import takes_new_alias
 from backends.diagnosis.faults.causes import FaultCause
-from backends.diagnosis.faults.moving import unused_name
+from backends.diagnosis.faults.moving import COMPOSE_SERVICE, unused_name
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import owners
@@ -101,16 +101,22 @@ def _server_of(case: Case, port: int) -> Service | None:
     return servers[0] if len(servers) == 1 else None
 
 
+def _host_name(case: Case, server: Service) -> str:
+    """Within a Compose project, the name of its service outlasts a container."""
+    is_same_project = not case.in_swarm and server.stack == case.service.stack
+    return server.labels.get(COMPOSE_SERVICE, server.name) if is_same_project else server.name
+
+
 def _redirected(case: Case, to: FailedConnection, server: Service | None, result: Explanation) -> Explanation:
     """Adds the fix that makes the program connect to ``server``."""
     variables = listing([one.variable for one in hosts(case.service) if one.name == to.host])
     if server is None and (is_local(to.host) or is_address(to.host)) and len(peers := _peers(case)) == 1:
         server = peers[0] if bindings(case, running_task(case, peers[0])) is None else None  # the only candidate
-    name = server.name if server else "the name of the service that it needs"
+    name = _host_name(case, server) if server else "the name of the service that it needs"
     result = replace(result, advice=f"Replace {to.host} with {name} in {variables or 'its configuration'}.")
     if server is None:
         return result
-    shared, flags = _shared(case, server), readdressing(case, to, server.name)
+    shared, flags = _shared(case, server), readdressing(case, to, name)
     fix = _joining(case, server, *flags) if flags and not shared else updating(case, *flags)
     if fix and not fix.placeholders:
         return replace(result, fix=fix, advice="")

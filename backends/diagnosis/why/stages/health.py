@@ -159,7 +159,8 @@ def failing(case: Case) -> Explanation | None:
     has_passed = case.task.message == "started" or (bool(probes) and not probes[0].exit_code)
     check = _FailingCheck(case, _for_shell(test), output, last.exit_code if last else None, has_passed)
     result = next(filter(None, (rule(check) for rule in (*_COMMAND_RULES, *_SERVER_RULES))), None) or _other(check)
-    source = "the service" if case.service.healthcheck and case.service.healthcheck.test else "the image"
+    owner = "the service" if case.in_swarm else "the container"
+    source = owner if case.service.healthcheck and case.service.healthcheck.test else "the image"
     shown = " ".join(redacted_field("Test", list(test), case.service, case.snapshot))
     evidence = [f"health check of {source}: {shown}"] if test else []
     evidence += [f"the check printed: {text[:300]}" for text in output.splitlines()[-3:] if text.strip()]

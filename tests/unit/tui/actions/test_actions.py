@@ -152,14 +152,11 @@ def test_the_owner_of_a_container_is_shown_among_its_services_tasks() -> None:
     assert call == ("go", Location("tasks", (WEB,), cursor=TASK), False)
 
 
-def test_why_is_unavailable_for_a_healthy_service() -> None:
+def test_why_is_available_for_a_healthy_service() -> None:
     action = KEYMAP.by_id("why.service")
     assert action is not None
     assert availability(action, on(DB)) is True  # its node is down
-    assert (
-        availability(action, on(DB, snapshot=swarm("ready")))
-        == "db has all replicas, 1 of 1; use :trace for connectivity problems"
-    )
+    assert availability(action, on(DB, snapshot=swarm("ready"))) is True
     assert availability(action, on(WEB)) is True
 
 

@@ -201,10 +201,8 @@ def test_invalid_command_gives_an_error(text: str, message: str) -> None:
     assert parse(text, known()) == message
 
 
-def test_why_of_a_healthy_service_points_to_trace() -> None:
-    assert (
-        parse("why db", known(worker="ready")) == "db has all replicas, 1 of 1; use :trace for connectivity problems."
-    )
+def test_why_accepts_a_healthy_service() -> None:
+    assert not isinstance(parse("why db", known(worker="ready")), str)
 
 
 def test_verb_without_a_name_applies_to_the_selected_row() -> None:

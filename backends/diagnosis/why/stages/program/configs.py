@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from backends.diagnosis.fix import NO_FIX, Fix
@@ -28,7 +29,11 @@ REJECTED = (
 #: Errors that name a file only because the program has failed at something that the file says.
 _ELSEWHERE = r"(?i)host not found|resolve|connect(ion)? (to|refused|fail|timed)|SQL(?![/_d])|permission denied"
 #: A quoted word, or one that looks like the name of a setting.
-_SETTING = re.compile(r"""['"`‘]([\w./-]{3,})[='"`’]|(?<![\w/.-])([a-zA-Z]{2,}(?:[_.-][a-zA-Z]+)+)(?![\w/(])""")
+_SETTING = re.compile(
+    r""">>> '([\w-]+)|['"`‘]([\w. -]{3,40})[='"`’]|(?<![\w/.-])([a-zA-Z]{2,}(?:[_.-][a-zA-Z]+)+)(?![\w/]|\(\))"""
+)
+#: A setting that is said to be missing is not the one that the user has written.
+_ABSENT = r"(?i)must be (set|specified|defined|provided)|not (set|defined|specified)|is (required|missing)"
 
 
 class Place(NamedTuple):
@@ -44,8 +49,9 @@ class Place(NamedTuple):
 
 
 def supplied_files(case: Case) -> list[str]:
-    """Returns the paths of the configs, and of the mounted files that look like one."""
-    configs = [path for path, file in process.attached_files(case).items() if file.kind == "config"]
+    """Returns the paths of the configs that are not source code, and of the mounted files that look like one."""
+    attached = (path for path, file in process.attached_files(case).items() if file.kind == "config")
+    configs = [path for path in attached if not re.search(r"\.(py|[cm]?js|java|php|rb|sh|html|sql)$", path)]
     named = re.findall(r"/[\w./-]+", " ".join(process.command(case)))
     mounted = (*(mount.target for mount in case.service.mounts), *(one for one in named if process.mount_at(case, one)))
     return list(dict.fromkeys((*configs, *(path for path in mounted if re.search(CONFIG_FILE, path)))))
@@ -93,7 +99,7 @@ def rejected(case: Case, match: re.Match[str]) -> Explanation | None:
     named = [path for path in paths if path in attached or path in own or re.search(CONFIG_FILE, path)]
     if not named and (place := _place_named(case, record)):
         return _at_place(case, record, place)
-    if not named and (len(own) != 1 or not re.search("(?i)conf|yaml|json|toml", text)):
+    if not named and (len(own) != 1 or not re.search("(?i)conf|yaml|json|toml", text) or "command line" in record.text):
         return None
     return _in_file(case, record, (named or own)[0], text, is_named=bool(named))
 
@@ -101,19 +107,26 @@ def rejected(case: Case, match: re.Match[str]) -> Explanation | None:
 def named_by_error(case: Case, match: re.Match[str]) -> Explanation | None:
     """For any other error that ended the program, if it names a supplied file or something that is set in one."""
     record = case.record_with(match.string)
-    is_last_word = record is case.error and is_error(record, Level.COMPLAINT)
-    if case.is_examined or not is_last_word or re.search(_ELSEWHERE, record.text):
+    if case.is_examined or not case.task.failed or record is not case.error or re.search(_ELSEWHERE, record.text):
         return None
-    text = "\n".join(one.text for one in case.records[case.records.index(record) :][:3])
-    for path in supplied_files(case):
-        if re.search(rf"(?<![\w.-]){re.escape(posixpath.basename(path))}\b", text):
-            return _in_file(case, record, path, text, is_named=True)
-    place = None if record.exceptions else _place_named(case, record)
-    return _at_place(case, record, place) if place else None
+    complains = is_error(record, Level.COMPLAINT)
+    following = (one for one in case.records[case.records.index(record) :][:3] if one.level >= Level.NONE)
+    text = "\n".join(one.text for one in following)
+    files = (path for path in supplied_files(case) if _names_file(text, path))
+    if complains and (path := next(files, None)):
+        return _in_file(case, record, path, text, is_named=True)
+    place = None if record.has_trace or re.search(_ABSENT, record.summary) else _place_named(case, record)
+    if place is None or not (complains or place.path):
+        return None
+    return replace(_at_place(case, record, place), confirmed=complains)
+
+
+def _names_file(text: str, path: str) -> bool:
+    return bool(re.search(rf"(?<![\w.-]){re.escape(posixpath.basename(path))}\b", text))
 
 
 def _place_named(case: Case, record: LogRecord) -> Place | None:
-    names = dict.fromkeys(quoted or plain for quoted, plain in _SETTING.findall(record.summary))
+    names = dict.fromkeys("".join(groups) for groups in _SETTING.findall(record.summary))
     patterns = ("[_-]".join(map(re.escape, re.split("[_-]", name))) for name in list(names)[:8])
     return next((place for pattern in patterns for place in places_of(case, pattern)), None)
 
@@ -121,7 +134,7 @@ def _place_named(case: Case, record: LogRecord) -> Place | None:
 def _at_place(case: Case, record: LogRecord, place: Place) -> Explanation:
     message = f"the program rejects a setting in {place}: {case.quote(record.summary)}"
     fix, storing = editing(case, place.path)
-    advice = joined_advice(f"Correct or remove that setting in {place}.", record.hint, storing)
+    advice = joined_advice(f"Correct or remove that setting in {place}.", case.advice_on(record), storing)
     return Explanation(Cause.CONFIG_SYNTAX if place.path else Cause.BAD_ARGUMENT, message, (), fix, advice, True)
 
 
@@ -136,6 +149,6 @@ def _in_file(case: Case, record: LogRecord, path: str, text: str, *, is_named: b
     fix, storing = editing(case, path)
     where = f"line {number} of " * bool(number) + (path if fix else name)
     template = ", or the template that it is made from" * (name == path)
-    advice = joined_advice(f"Correct {where}{template}.", record.hint, storing)
+    advice = joined_advice(f"Correct {where}{template}.", case.advice_on(record), storing)
     lines = process.text_of(case, path).splitlines()
     return Explanation(Cause.CONFIG_SYNTAX, message, (), fix, advice, bool(lines) and (is_named or bool(number)))

@@ -10,10 +10,10 @@ from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
-from backends.diagnosis.why.diagnosis import Explanation
+from backends.diagnosis.why.diagnosis import Explanation, joined_advice
 from backends.diagnosis.why.queries import ContainerFile, InspectQuery, SecretNamesQuery
 from backends.diagnosis.why.rules import is_typo, other_nodes
-from backends.diagnosis.why.stages.program.configs import CONFIG_FILE
+from backends.diagnosis.why.stages.program.configs import CONFIG_FILE, editing, places_of
 from backends.diagnosis.why.stages.program.log import LogRule, path_in
 from backends.diagnosis.why.stages.program.permissions import unwritable
 from backends.model import Kind, MountSpec, Node
@@ -86,6 +86,11 @@ def _missing(case: Case, match: re.Match[str]) -> Explanation | None:
             message = f"the program reads {path}, but {bind.source} is mounted at {bind.target}"
             fix = fixes.change_mount(case, fields and fields | {"Target": path})
             return Explanation(Cause.WRONG_TARGET, message, (), fix, confirmed=bool(file))
+    place = next(places_of(case, re.escape(written)), None) if file else None
+    if place and re.fullmatch(r"[\w-]+", written):  # a plugin or the like, which is not looked for in this directory
+        fix, storing = editing(case, place.path)
+        advice = joined_advice(f"Remove it from {place}, or use an image that has it installed.", storing)
+        return Explanation(Cause.FILE_MISSING, f"the image has no {written}, which {place} names", (), fix, advice)
     message = f"{path} is not in the image, and no mount or config provides it"
     folder = posixpath.dirname(path)
     is_transient = re.search(r"\.(log|pid|sock|lock)$", name)
@@ -102,7 +107,11 @@ def _missing(case: Case, match: re.Match[str]) -> Explanation | None:
     elif not file and not re.search("(?i)no such|exist|found|find", match.string):
         message = f"{path} is missing or unreadable, and no mount or config provides it"
     advice = f"Correct the path, or add the file to the image or as a {'config' if case.in_swarm else 'bind mount'}."
-    return Explanation(Cause.FILE_MISSING, message, (), fix if is_config else NO_FIX, advice, bool(file))
+    evidence = (f"It is named in {place}.",) * bool(place)
+    if file and folder != "/" and (parent := case.file(folder)) and not parent.exists:
+        evidence += (f"The directory {folder} does not exist.",)
+        advice += f" If the program creates the file itself, create {folder}, or mount a volume there."
+    return Explanation(Cause.FILE_MISSING, message, evidence, fix if is_config else NO_FIX, advice, bool(file))
 
 
 def _is_variant(name: str, other: str) -> bool:
@@ -201,7 +210,7 @@ LOG_RULES: tuple[LogRule, ...] = (
     (
         r"no such file(?: or directory)?|NoSuchFileException|cannot find module|unable to access jarfile|nonexistent"
         r"|could not open input file|failed opening required|does(?: not|n't) exist|not found|missing"
-        r"|(?:cannot|can't|unable to) (?:read|open|find|bind UNIX)(?!.*(?:denied|permitted|datafile|database))",
+        r"|(?:cannot|can't|unable to) (?:read|open|find)(?!.*(?:denied|permitted|datafile|database))",
         _missing,
     ),
 )

@@ -201,6 +201,12 @@ _SETUP = (
         "Set requirepass on the Redis server, or start it with --protected-mode no on a private network.",
     ),
     _KnownError(
+        r"Client \S+ disconnected[,:] not authori[sz]ed",
+        "Mosquitto refuses its clients: they send a wrong login, or none, and anonymous access is off",
+        "Give the clients a user from its password_file. On a private network, allow_anonymous true admits everyone.",
+        "(?:allow_anonymous|password_file|listener)",
+    ),
+    _KnownError(
         r"MISCONF",
         "the Redis server refuses writes, because it cannot save its snapshot",
         "Ask why of the Redis server: its disk may be full, or its directory not writable.",

@@ -17,7 +17,9 @@ LogRule = tuple[str, Callable[[Case, re.Match[str]], Explanation | None]]
 
 #: The start stage explains these.
 _NOT_STARTED = r"^exec |exec user process|loading shared librar"
-_SOURCE_LOCATION = r"^\S+: (line )?\d+:|^/\S+\.sh: | in /\S+(:\d+| on line)|\b(caller|source)=\S+|\w+://\S+"
+_SOURCE_LOCATION = (
+    r"^\S+: (line )?\d+:|^/\S+\.sh: | in /\S+(:\d+| on line)|\b(caller|source)=\S+|\w+://\S+|\[/\S+:\d+\]"
+)
 _PATH = (
     r"(?<![\w/.*<])(\.{0,2}/[\w.@+-][\w./@+-]*)"
     r"|(?:open|mkdir|stat|file|directory|create|touch|of|denied|required|Exception):? ['\"‘]([\w.][\w./-]*)['\"’]"

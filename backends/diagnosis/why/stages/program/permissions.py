@@ -23,7 +23,9 @@ _SYSTEM = (
     r"/*(home(/[^/]+)?|root|mnt|media|opt|srv|tmp|var(/(tmp|cache))?"
     r"|(s?bin|boot|dev|etc|lib\w*|proc|sys|usr|(var/)?run|var/(lib|log|spool)|.*/\.ssh)\b.*)?"
 )
-_NOT_WRITTEN = r"(fail\w*|cannot|can.?t|could ?n.t|could not|unable|error)( to)? (creat|writ|sav|mkdir|mak)"
+_FAILED_TO = r"(fail\w*|cannot|can.?t|could ?n.t|could not|unable|error)( to)?"
+_NOT_WRITTEN = rf"{_FAILED_TO} (creat|writ|sav|mkdir|mak|open.* for writing)"
+_READ, _READ_WRITE = 4, 6
 
 
 def _is_system(case: Case, mount: MountSpec) -> bool:
@@ -55,6 +57,9 @@ def _read_only(case: Case, match: re.Match[str]) -> Explanation | None:
         advice = f"{how} or on the node, and not in the program."
         return Explanation(cause, "the program sets a kernel parameter, which a container may not do", advice=advice)
     mount = process.mount_at(case, path)
+    volumes = [one for one in case.service.mounts if one.read_only and not _is_system(case, one)]
+    if not written and not mount and len(volumes) == 1 and not case.service.read_only:
+        mount, path = volumes[0], volumes[0].target
     if mount and mount.read_only:
         message = f"the program writes to {path}, but {process.mount_name(mount)} is mounted read-only"
         if _is_system(case, mount):
@@ -87,31 +92,36 @@ def _denied(case: Case, match: re.Match[str]) -> Explanation | None:
     written = path_in(match)
     if not written and not re.search(r"(?i)\bfile|director|\bdir\b|readonly database|access rights", match.string):
         return None
-    return _lacking_permission(case, written, needs_owner=bool(match["owner"]))
+    return _lacking_permission(case, written, 0 if match["owner"] else _READ_WRITE)
 
 
 def _not_written(case: Case, match: re.Match[str]) -> Explanation | None:
-    return _confirmed_lack(case, written) if (written := path_in(match)) else None
+    return _confirmed_lack(case, path_in(match), _READ_WRITE)
+
+
+def _not_read(case: Case, match: re.Match[str]) -> Explanation | None:
+    return _confirmed_lack(case, path_in(match), _READ)
 
 
 def unwritable(case: Case, written: str) -> Explanation | None:
     """Checks the owner and mode of a path whatever the error says, if the program has just failed to write."""
     has_failed = any(re.search(_NOT_WRITTEN, record.head, re.I) for record in last_records(case.records))
-    return _confirmed_lack(case, written) if has_failed else None
+    return _confirmed_lack(case, written, _READ_WRITE) if has_failed else None
 
 
-def _confirmed_lack(case: Case, written: str) -> Explanation | None:
-    explanation = _lacking_permission(case, written, needs_owner=False)
+def _confirmed_lack(case: Case, written: str, access: int) -> Explanation | None:
+    explanation = _lacking_permission(case, written, access) if written else None
     return explanation if explanation and explanation.confirmed else None
 
 
-def _lacking_permission(case: Case, written: str, *, needs_owner: bool) -> Explanation | None:
+def _lacking_permission(case: Case, written: str, access: int) -> Explanation | None:
+    """``access`` has the mode bits that the user needs, or is 0 if it must be the owner."""
     uid, gid = process.user_ids(case)
     path, user = case.absolute(written), "the program's user" if uid is None else f"user {uid}"
     attached, mount = process.attached_files(case).get(path), process.data_mount(case, written)
     if mount and not attached and not process.mount_at(case, path):
         path = mount.target
-    needed = 4 if attached or (mount and mount.read_only) else 0 if needs_owner else 6
+    needed = _READ if attached or (mount and mount.read_only) else access
     obstacle = _obstacle(case, path, (uid, gid), needed)
     is_refuted = not obstacle and case.file(path) and (mount or attached or path.count("/") > 1)
     if is_refuted or not (written or mount) or path.startswith(("/dev/", "/proc/", "/sys/")) or uid == 0:
@@ -190,7 +200,7 @@ def _too_open(case: Case, match: re.Match[str]) -> Explanation | None:
 
 
 LOG_RULES: tuple[LogRule, ...] = (
-    (r"read-only file ?system|no usable temporary directory|[:,] ?(?-i:erofs)\b", _read_only),
+    (r"read-only file ?system|write a readonly database|no usable temporary directory|[:,] ?(?-i:erofs)\b", _read_only),
     (
         r'"root" execution of|(?:can ?|must )not (?:be )?run (?:\w+ )?as root|look up effective user ID (\d+)',
         _user_refused,
@@ -208,4 +218,4 @@ LOG_RULES: tuple[LogRule, ...] = (
     ),
 )
 #: For errors that no other rule knows.
-LAST_RULES: tuple[LogRule, ...] = ((_NOT_WRITTEN, _not_written),)
+LAST_RULES: tuple[LogRule, ...] = ((_NOT_WRITTEN, _not_written), (f"{_FAILED_TO} (open|read|load|access)", _not_read))

@@ -81,7 +81,7 @@ def _problem(case: Case, repetition: Repetition) -> Explanation | None:
     if record.level < Level.ERROR or (len(repetition.times) < _WITHOUT_CAUSE and not repetition.is_lasting):
         return None
     evidence = (_frequency(case, repetition),)
-    return Explanation(Cause.REPEATED_ERROR, f"it keeps logging: {quote}", evidence, advice=case.quote(record.hint))
+    return Explanation(Cause.REPEATED_ERROR, f"it keeps logging: {quote}", evidence, advice=case.advice_on(record))
 
 
 def check_health(case: Case) -> CheckResult:

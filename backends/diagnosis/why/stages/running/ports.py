@@ -26,7 +26,8 @@ def check(case: Case) -> CheckResult:
     if any(network.network_name == "host" for network in case.task.networks):
         return CheckResult(unknown="Its ports were not checked, because it shares the node's network.")
     if (sockets := bindings(case, case.task)) is None:
-        has_answer = case.answers.get(ListenersQuery(case.task.node_id, case.task.container_id), ...) is None
+        query = ListenersQuery(case.task.node_id, case.task.container_id)
+        has_answer = query in case.answers and case.answers.get(query) is None
         return CheckResult(unknown=f"Its sockets cannot be read on {case.node}." * has_answer)
     seen = f"it listens on {sockets_text(sockets) or 'no TCP port'}"
     tcp = {one.target for one in case.service.ports if one.protocol == "tcp"}

@@ -84,7 +84,7 @@ def test_every_cause_is_replayed() -> None:
 
 
 def test_every_cause_with_a_fix_is_tested() -> None:
-    tests = store.load("test_why_walk").values()
+    tests = (*store.load("test_why_walk").values(), *store.load(store.REAL_SOFTWARE).values())
     recorded = {one.outcome["cause"] for test in tests for one in store.decoded(test)}
     tested = recorded | _OF_DATA | {fault.cause for fault in _OF_NODES.values()}
     assert set(ServiceCause) - tested == _WITHOUT_COMMAND
