@@ -103,11 +103,11 @@ def test_help_starts_with_the_focused_list() -> None:
 
 
 def test_help_says_why_a_key_does_not_apply() -> None:
-    # GIVEN a healthy service WHEN help is drawn THEN why is dimmed, and a search gives its reason
-    rows = help_page(KEYMAP, on(DB, snapshot=swarm("ready")), 160, kind=Kind.SERVICE)
-    found = help_page(KEYMAP, on(DB, snapshot=swarm("ready")), 200, kind=Kind.SERVICE, search="why")
-    assert "(db has all replicas, 1" in joined(found)
-    assert any(text.startswith("w ") and style == "faint" for row in rows for text, style in row)
+    # GIVEN a replica on an unreachable node WHEN help is drawn THEN shell is dimmed, and a search gives its reason
+    rows = help_page(KEYMAP, on(DB), 160, kind=Kind.SERVICE)
+    found = help_page(KEYMAP, on(DB), 200, kind=Kind.SERVICE, search="shell")
+    assert "(db runs on worker-1" in joined(found)
+    assert any(text.startswith("x ") and style == "faint" for row in rows for text, style in row)
 
 
 @pytest.mark.parametrize("width", WIDTHS)
