@@ -12,6 +12,7 @@ from backends.diagnosis.fix import Fix, FixEffect, FixStep
 from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.run import diagnose_services
+from backends.diagnosis.why.stages.running.result import CheckResult
 from backends.model.access.status import LinkPhase
 from backends.state.known_causes import known_cause
 from tests.tui.stage import screen_text
@@ -147,3 +148,25 @@ async def test_plan_does_not_wait_for_a_login_prompt(monkeypatch) -> None:
             prepared = await replace(changer, cluster=cluster).prepare(request, expected=())
             assert await diagnose_services(cluster, cluster.snapshot.services, limit=3600)
         assert "cannot be queried" in " ".join(effect.note for effect in prepared.compiled.effects)
+
+
+async def test_a_running_service_is_examined_only_when_asked(monkeypatch) -> None:
+    check = Mock(return_value=CheckResult("its door is open"))
+    monkeypatch.setattr("backends.diagnosis.why.stages.running.CHECKS", (check,))
+    async with stage() as s:
+        await s.line("services")
+        await s.see("mysql")
+        assert not check.called
+        await s.line("why mysql")
+        await s.see("its door is open")
+
+
+async def test_a_stack_shows_its_running_service_that_does_not_work(monkeypatch) -> None:
+    problem = Explanation(ServiceCause.PORT_CLOSED, "its door is shut", confirmed=True)
+    checks = (lambda case: CheckResult(problem=problem if case.service.name == "shop_api" else None),)
+    monkeypatch.setattr("backends.diagnosis.why.stages.running.CHECKS", checks)
+    async with stage() as s:
+        await s.line("why shop")
+        await s.until(
+            lambda: any(one.sentence == problem.message for one in s.app.workspace.page._entries), "the cause"
+        )
