@@ -23,7 +23,7 @@ seconds, or a second later than `--timeout`.
 |Check|It is a problem if|It is only noticed if|
 |--|--|--|
 |TCP ports that are published, or in a label of Traefik or Caddy|One listens only on loopback, or nothing listens on any.|Another one works, or the program started less than a minute ago and has not said that it is ready.|
-|Log of the last ten minutes|An error has come twice, and files, sockets or networks confirm its cause. Or it keeps coming, with no recovery after it.|It has stopped, the program dismisses it, or as many requests succeed.|
+|Log of the last ten minutes|An error has come twice, and files, sockets or networks confirm its cause. Or it keeps coming, with no recovery after it.|It has stopped without a recovery, the program dismisses it, a client may be at fault, or as many requests succeed.|
 |Services named in variables, the command or a config|One is down, shares no network or does not listen on that port. This is only probable.||
 |Writable mounts|One is read-only, has no free inode, or has under 1% and 64 MiB free.|Under 5% is free.|
 |Memory, without cached files|It uses 90% of its limit.||

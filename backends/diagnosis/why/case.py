@@ -15,7 +15,7 @@ from typing import Any, ClassVar, cast
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.log.errors import advice_on, final_errors, first_error
-from backends.diagnosis.why.log.records import MAX_LINE, LogRecord, records
+from backends.diagnosis.why.log.records import MAX_LINE, LogRecord, records, shortened
 from backends.diagnosis.why.queries import ContainerFile, FileQuery, InspectQuery, LogQuery, Query, TimedLogQuery
 from backends.model import Healthcheck, Kind, Service, Snapshot, Task
 from backends.model.spec import Spec, nested
@@ -33,6 +33,8 @@ NON_ZERO_EXIT = "task: non-zero exit"
 _MAX_QUOTE = 300
 #: Seconds after which a task counts as a healthy run.
 _HEALTHY_RUN = 60.0
+
+LogParser = Callable[[tuple[str, ...], tuple[float | None, ...]], tuple[LogRecord, ...]]
 
 
 @dataclass(frozen=True)
@@ -65,6 +67,8 @@ class Case:
     """Applies all rules, to the case of a service that this one needs."""
     borrows_image: bool = True
     failed_rules: list[str] = field(default_factory=list)
+    parse: LogParser = field(default=records)
+    """Can be a cached ``records``, because the rules are applied again after each answer."""
     is_examined: bool = False
     """True if Swarm sees no problem, and the question is whether the running ``task`` works."""
 
@@ -144,12 +148,17 @@ class Case:
     @cached_property
     def log(self) -> tuple[str, ...]:
         """The task's last log lines, oldest first."""
-        return tuple(text[:MAX_LINE] for _, text in self.timed_log or ())
+        return tuple(filter(None, map(shortened, self._long_lines)))
+
+    @cached_property
+    def _long_lines(self) -> tuple[str, ...]:
+        """Masks the lines that will be cut, since a part of a secret would not be recognized."""
+        masked = service_secrets(self.service, self.snapshot).text
+        return tuple(masked(text) if len(text) > MAX_LINE else text for _, text in self.timed_log or ())
 
     @cached_property
     def records(self) -> tuple[LogRecord, ...]:
-        log = self.timed_log or ()
-        return records([text for _, text in log], [time for time, _ in log])
+        return self.parse(self._long_lines, tuple(time for time, _ in self.timed_log or ()))
 
     @cached_property
     def usual_errors(self) -> frozenset[str]:
@@ -159,7 +168,7 @@ class Case:
         tasks = [task for task in relations(self.snapshot).tasks_of(self.service.id) if self._was_healthy(task)]
         latest = max(tasks, key=lambda task: task.created or 0.0, default=None)
         lines = self._log_of(latest, LogQuery) if latest else None
-        return frozenset(record.template for record in records(lines or ()))
+        return frozenset(record.template for record in self.parse(lines or (), ()))
 
     def _was_healthy(self, task: Task) -> bool:
         end = self.now if task.is_up else task.since if task.state == "shutdown" and not task.error else None

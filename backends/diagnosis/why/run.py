@@ -7,7 +7,7 @@ import contextlib
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from backends.diagnosis.faults.keeping_data import read_data
@@ -17,6 +17,7 @@ from backends.diagnosis.why.conclude import diagnose, strongest
 from backends.diagnosis.why.containers.case import container_case
 from backends.diagnosis.why.containers.fixes import in_own_terms
 from backends.diagnosis.why.diagnosis import Diagnosis
+from backends.diagnosis.why.log.records import records
 from backends.diagnosis.why.queries import GossipPortQuery, Query, RegistryQuery
 from backends.model import Container, Kind, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
@@ -68,8 +69,9 @@ class _EvidenceReader:
 
     async def diagnosis[C: Case](self, case_of: Callable[[], C]) -> tuple[C, Diagnosis]:
         """Diagnoses a new case after each answer, until the rules ask for nothing more."""
+        parse = cache(records)
         while True:
-            case = case_of()
+            case = replace(case_of(), parse=parse)
             diagnosis = diagnose(case)
             if not (missing := [query for query in case.asked if query not in self.answers]):
                 return case, diagnosis

@@ -110,6 +110,8 @@ class Notifier:
     def _masked(self, notification: Notification) -> Notification:
         texts = {name: value for name, value in asdict(notification).items() if isinstance(value, str)}
         masked = {name: self._channel.masked(text) for name, text in texts.items() if name not in ("status", "rule")}
+        if masked["fix"] != notification.fix:  # such as a service that is named like the topic
+            masked["fix"] = masked["fix_on"] = ""
         return replace(notification, fix_notes=tuple(map(self._channel.masked, notification.fix_notes)), **masked)
 
     async def send_next(self) -> None:

@@ -24,26 +24,30 @@ _READY = re.compile(
 )
 #: Shows that the program got past the errors before it.
 _RECOVERED = re.compile(
-    r"(?i)(?<!not )(?<!client )\b(re)?connected\b(?! from| as)|connection (re)?established|\bready (to|for)\b|\bis up\b"
-    r"|recovered|resumed|restored|succe(ss|eded)|completed loading"
+    r"(?i)\b((?<!client )(re)?connected(?! from| as)|connection (re)?established|ready (to|for)|is up"
+    r"|recovered|resumed|restored|succe(ss|ssful|ssfully|eded)|completed loading)\b"
 )
+_NEGATED = re.compile(r"(?i)\b(not|no|false|never|until|waiting)\b|n't")
 #: What a server logs about its clients.
 _CLIENTS_FAULT = re.compile(
     r'(?i)^((role|database) "[^"]*" does not exist|\w+ authentication failed for|no pg_hba|access denied for user'
-    r"|the database system is|unsupported frontend|invalid length of startup|connection to client lost)"
-    r"|aborted connection|socket error on client|protocol error|broken pipe|prematurely closed connection, so"
-    r"|(reset by peer|timed out\)) while (reading client|waiting for request|SSL hand)|TLS handshake error"
-    r"|SSL_(do_handshake|read)\(\) failed(?!.*upstream)|client sent|invalid (HTTP )?request|bad request"
-    r"|limiting (requests|connections)|forbidden by rule|no user/password|password mismatch|was not found in"
+    r"|the database system is|unsupported frontend|invalid length of startup|connection to client lost"
+    r"|could not (receive data from|send data to) client|aborted connection)"
+    r"|socket error on client|TLS handshake error from|SSL handshake failure"
+    r"|(client sent|limiting (requests|connections)|forbidden by rule|no user/password|password mismatch"
+    r"|was not found in|closed connection, so|while (reading client|waiting for request|SSL handshaking,)).* client: "
     r'|(No such file or directory\)|is forbidden|is not found .*|script unknown".*),'
     r' client: .*request: "\w+ /(?!index\.| )'
-    r"|^(?!.*(upstream|connect to|server)).*(connection reset|ECONNRESET|EPIPE|ClientAbort|request aborted)"
-    r"|\b(status|statusCode|code)\W{1,3}4\d\d\b|\b4\d\d (Not Found|Unauthorized|Forbidden|Method Not)"
+)
+#: What a program logs about its clients, but also about the servers that it calls.
+_MAYBE_CLIENTS_FAULT = re.compile(
+    r"(?i)connection reset|ECONNRESET|EPIPE|broken pipe|ClientAbort|request aborted|protocol error"
+    r"|(invalid( HTTP)?|bad) request|\b(status|statusCode|code)\W{1,3}4\d\d\b|\b4\d\d (Not Found|Unauth|Forbidden)"
 )
 #: A request or a session that went well.
 _SUCCESS = re.compile(
     r'(?i)HTTP/[\d.]+" [23]\d\d\b|\b(status(_?code)?\W{1,3}|(GET|POST|PUT) \S+ (-> )?)[23]\d\d\b|new client connected'
-    r"|connection authorized|\b(ok|served|processed|succe(ss|eded)\w*)\b"
+    r"|connection authorized|\b(ok|served|processed|succe(ss|ssful|ssfully|eded))\b"
 )
 #: How a program advises its user.
 _ADVICE = re.compile(
@@ -74,6 +78,10 @@ def is_clients_fault(record: LogRecord) -> bool:
     if record.has_statement:
         return not _SERVERS_FAULT.search(record.head)
     return bool(_CLIENTS_FAULT.search(record.summary))
+
+
+def may_be_clients_fault(record: LogRecord) -> bool:
+    return bool(_MAYBE_CLIENTS_FAULT.search(record.summary)) and "upstream" not in record.summary
 
 
 def is_error(record: LogRecord, least: Level = Level.ERROR) -> bool:
@@ -184,6 +192,7 @@ def repetitions(log: Sequence[LogRecord], now: float) -> Iterator[Repetition]:
         if is_notable and record.time is not None and now - record.time <= _RECENT:
             positions.setdefault(record.template, []).append(at)
     calm = {at: record.head for at, record in enumerate(log) if record.level < Level.COMPLAINT}
+    calm = {at: text for at, text in calm.items() if not _NEGATED.search(text)}
     recoveries = [at for at, text in calm.items() if _RECOVERED.search(text) and not REQUEST.search(text)]
     successes = [at for at, text in calm.items() if _SUCCESS.search(text)]
     for places in sorted(positions.values(), key=lambda places: places[-1]):

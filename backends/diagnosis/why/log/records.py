@@ -113,20 +113,32 @@ class LogRecord:
     @cached_property
     def template(self) -> str:
         """Equal for the repetitions of a message."""
-        return re.sub(r"\b[\da-f]*\d[\da-f]*\b|\d+", "0", re.split(r", client: |  \w+=", self.summary)[0])
+        return re.sub(r"\b(?=[a-f]*+\d)[\da-f]++\b|\d+", "0", re.split(r", client: |  \w+=", self.summary)[0])
+
+
+def shortened(line: str) -> str:
+    """Cuts between words, since a part of a token or a URL would not be recognized as a secret."""
+    if len(line) > MAX_LINE:
+        line = re.sub(r'(?<![^\s"])[^\s"]++$', "", line[:MAX_LINE])
+    return line.rstrip()
+
+
+def _is_sentence(line: str, word: str, end: int) -> bool:
+    """Whether the word that looks like a level begins a sentence, such as "Alert sent"."""
+    return word.istitle() and not line.endswith(f"[{word}", 0, end)
 
 
 def _message(line: str) -> str:
     word, end = plain_level(line)
     redis = _REDIS.match(line)
-    is_sentence = word.istitle() and line[end - len(word) - 1 : end - len(word)] != "["  # "Error opening a file"
-    rest = line[redis.end() :] if redis else line[end:] if word and not is_sentence else without_timestamp(line)
+    has_level = word and not _is_sentence(line, word, end)
+    rest = line[redis.end() :] if redis else line[end:] if has_level else without_timestamp(line)
     return _DECORATION.sub("", rest, count=1).strip() or line
 
 
 def _level(line: str) -> Level:
     word, end = plain_level(line)
-    if word and not (word.upper() == "TRACE" and not word.isupper()):
+    if word and not (word in ("Alert", "Trace", "Critical", "Severe") and _is_sentence(line, word, end)):
         return Level.FATAL if _FATAL.match(line, end + 1) else _LEVELS[word[:3].upper()]
     if REQUEST.search(line):
         return Level.INFO
@@ -222,13 +234,13 @@ def _structured_reader(line: str, time: float | None) -> _Reader | None:
         if not any(field.fullmatch(name) for field in (_ERROR_FIELD, _STACK_FIELD, _IDLE_FIELD))
     )
     first, *more = ": ".join(filter(None, dict.fromkeys((parsed.message, *errors)))).splitlines() or [""]
-    head = f"{first}{''.join(others)}".strip()[:MAX_LINE] or line[:MAX_LINE]
+    head = shortened(f"{first}{''.join(others)}".strip()) or shortened(line)
     level = _LEVELS.get(parsed.level[:3]) if parsed.level else _level(line[:MAX_LINE])
     reader = _Reader(head, time, level)
     causes = (text for stack in stacks for text in stack.splitlines() if not errors or "Caused by" in text)
     for text in (*(f" {text}" for text in more), *causes):
-        if text.strip():
-            reader.takes(text[:MAX_LINE])
+        if short := shortened(text):
+            reader.takes(short)
     return reader
 
 
@@ -250,11 +262,11 @@ def records(lines: Sequence[str], times: Sequence[float | None] = ()) -> tuple[L
     readers: list[_Reader] = []
     source = set(source_lines(lines))
     for at, line in enumerate(lines):
-        if at in source or not line.strip():
+        time, text = times[at] if times else None, shortened(line)
+        if at in source or not text:
             continue
-        time, text = times[at] if times else None, line[:MAX_LINE].rstrip()
         if reader := _structured_reader(line, time):
             readers.append(reader)
         elif not (readers and readers[-1].takes(text)) and re.search(r"\w", text) and not _FRAME.match(text):
-            readers.append(_Reader(re.sub(r'\\(?=")', "", text), time))
+            readers.append(_Reader(text, time))
     return tuple(reader.record() for reader in readers)

@@ -28,6 +28,12 @@ _OPTION = (
 _VARIABLE = r"(?:HTTP_|SERVER_|APP_|LISTEN_)?PORT|(?:LISTEN|BIND)(?:_ADDR(?:ESS)?)?|ASPNETCORE_HTTP_PORTS"
 #: An indented ``port`` may be that of another server.
 _DIRECTIVE = rf"(?im)(?:^(?:[^#\n]*[{{;])?[ \t]*(?:listen|bind)|^(?:server\.|http_)?port)[ \t:=]+{_PORT}"
+ROUTING_LABEL = re.compile(r"(?:traefik\.(?:\S+\.server\.)?port=|caddy.*upstreams )(\d{2,5})\b")
+#: What precedes an address on which a program is told to listen, as opposed to one that it connects to.
+_BEFORE_OWN_ADDRESS = (
+    r"(?i:bind|listen)[\w.-]*[= ]['\"]?|^HOST(?:NAME)?="
+    r"|(?:^| )(?:-[bHS]|--?(?:host(?:name)?|addr(?:ess)?))[= ]"
+)
 _LISTEN_SETTING = r"(?:bind(?:[_-]address)?|listen(?:_addresses|er)?)"
 #: Programs that listen only on loopback by default, and how to change that.
 _OPENING = (
@@ -81,7 +87,7 @@ def routed(case: Case) -> dict[int, str]:
     """Returns the ports to which traffic is sent, and by what."""
     ports = {one.target: "the target of a published port" for one in case.service.ports}
     for name, value in case.service.labels.items():
-        if match := re.match(r"(?:traefik\.(?:\S+\.server\.)?port=|caddy.*upstreams )(\d{2,5})\b", f"{name}={value}"):
+        if match := ROUTING_LABEL.match(f"{name}={value}"):
             ports[int(match[1])] = f"the label {name}"
     return ports
 
@@ -95,9 +101,11 @@ def opening(case: Case, port: int) -> tuple[Fix, str]:
     """Returns the fix and the advice that make a program listen on all addresses instead of only loopback."""
     words, name = process.command(case), case.service.name
     flags = replacing(case, rf"(?<!//)(?<!@){as_word(LOCALHOST)}", "0.0.0.0")
+    settings = "\n".join((*case.service.env, " ".join(words)))
+    is_own = re.search(rf"(?m)(?:{_BEFORE_OWN_ADDRESS})(?:{LOCALHOST})|(?<!//)(?:{LOCALHOST}):{port}\b", settings)
     known = (how for program, how in _OPENING if re.search(program, " ".join((*words, case.service.image))))
     advice, fix = f"Make {name} listen on 0.0.0.0{next(known, '').format(port)}.", NO_FIX
-    if len(flags) == 2:  # one setting, so no doubt
+    if is_own and len(flags) == 2:  # one setting, so no doubt
         fix = updating(case, *flags)
     elif place := next((one for one in places_of(case, _LISTEN_SETTING) if one.path), None):
         fix, storing = editing(case, place.path)

@@ -19,6 +19,7 @@ _RESTORE = f"{_COPY_FIRST} Then restore a backup."
 
 class _KnownError(NamedTuple):
     pattern: str
+    """Ignores case, and comes before all other rules, so it must be specific. Clients' errors never get here."""
     message: str
     advice: str
     setting: str = ""
@@ -27,7 +28,7 @@ class _KnownError(NamedTuple):
 
 _LIMITS = (
     _KnownError(
-        r"too many (clients|connections)|remaining connection slots are reserved",
+        r"too many clients already|(^|1040\W+|08004\W+)too many connections|remaining connection slots are reserved",
         "the database has reached its limit of connections, max_connections",
         "Raise max_connections on the server, or shrink the connection pools of its clients.",
         "max[_-]connections",
@@ -151,7 +152,7 @@ _SETUP = (
         "Correct the password. A secret that was created with echo ends with a newline.",
     ),
     _KnownError(
-        r"failed to find (attribute|application)|application object must be callable",
+        r"failed to find (attribute '\w+' in|application object)|application object must be callable",
         "the module has no application object of the name that the command gives",
         "Correct MODULE:VARIABLE in the command. For an application factory, write MODULE:FUNCTION().",
     ),
@@ -207,12 +208,12 @@ _SETUP = (
         "(?:allow_anonymous|password_file|listener)",
     ),
     _KnownError(
-        r"MISCONF",
+        r"(?-i:\bMISCONF\b)",
         "the Redis server refuses writes, because it cannot save its snapshot",
         "Ask why of the Redis server: its disk may be full, or its directory not writable.",
     ),
     _KnownError(
-        r"database locale is incompatible|invalid value for parameter .lc_|invalid locale",
+        r"database locale is incompatible|invalid value for parameter .lc_|initdb.*invalid locale",
         "the database needs a locale that the image lacks",
         "Use the image that created the data, or generate the locale in this one with localedef.",
     ),

@@ -80,6 +80,7 @@ def _is_sequel(later: LogRecord, record: LogRecord) -> bool:
 def path_in(match: re.Match[str]) -> str:
     """Returns the path that the matched error is about, as the program wrote it; empty if there is none."""
     line = re.sub(_SOURCE_LOCATION, lambda location: " " * len(location[0]), match.string)
+    line = line.replace('\\"', '" ')  # keeps the positions
     paths = [(each.start(each.lastindex or 0), each[each.lastindex or 0]) for each in re.finditer(_PATH, line)]
     near = [path for start, path in paths if start <= match.end() + len(", scandir '")]
     return re.sub(r"(?<=\w)[./]+$", "", near[-1] if near else paths[0][1] if paths else "")

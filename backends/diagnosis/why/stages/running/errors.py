@@ -7,7 +7,13 @@ from dataclasses import replace
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.log.errors import Repetition, is_clients_fault, is_shutdown_noise, repetitions
+from backends.diagnosis.why.log.errors import (
+    Repetition,
+    is_clients_fault,
+    is_shutdown_noise,
+    may_be_clients_fault,
+    repetitions,
+)
 from backends.diagnosis.why.log.records import Level, LogRecord
 from backends.diagnosis.why.stages import health, program
 from backends.diagnosis.why.stages.connections import failed_connections
@@ -67,7 +73,7 @@ def _explained(case: Case, record: LogRecord) -> Explanation | None:
 def _problem(case: Case, repetition: Repetition) -> Explanation | None:
     """A fault that the facts confirm is one even if nothing has met it for a while. Any other error must go on."""
     record = repetition.record
-    if record.is_dismissed:
+    if record.is_dismissed or may_be_clients_fault(record):
         return None
     explanation = _explained(case, record)
     is_fact = explanation and explanation.confirmed and explanation.cause not in _OFTEN_HARMLESS

@@ -12,7 +12,7 @@ from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.queries import Bindings, ListenersQuery
-from backends.diagnosis.why.stages.listening import bindings, opening, routed, sockets_text
+from backends.diagnosis.why.stages.listening import ROUTING_LABEL, bindings, opening, routed, sockets_text
 from backends.diagnosis.why.stages.program.configs import places_of
 from backends.diagnosis.why.stages.running.result import CheckResult
 from backends.state.mentions import mentioned
@@ -20,6 +20,14 @@ from backends.util.wording import duration, listing
 
 #: Seconds in which a program that has not said that it is ready may still open its ports.
 _START_UP = 60.0
+#: No fix leads outside traffic to these.
+_PRIVATE_PORTS = {
+    **dict.fromkeys((2345, 5005, 5678, 9229), "a debugger"),
+    **dict.fromkeys((3306, 5432, 6379, 9200, 11211, 27017), "a database"),
+    2019: "Caddy's admin API",
+    2375: "Docker's API",
+    9000: "FastCGI",
+}
 
 
 def check(case: Case) -> CheckResult:
@@ -76,6 +84,9 @@ def _closed(case: Case, sockets: Bindings, port: int, source: str) -> Explanatio
     evidence: tuple[str, ...] = ()
     if not reachable and (place := next(places_of(case, "(?:listen|bind|port|socket)"), None)):
         evidence = (f"{place} has {place.value}",) if re.match(r"/|unix:|\d", place.value) else ()
+    if len(reachable) == 1 and reachable[0] in _PRIVATE_PORTS:
+        advice += f" Port {reachable[0]} is usually that of {_PRIVATE_PORTS[reachable[0]]}, which must not be public."
+        return Explanation(Cause.PORT_CLOSED, message, evidence, NO_FIX, advice, True)
     if len(reachable) != 1:
         advice += f" Or send the traffic to one of the ports {listing([*map(str, reachable)])}." * bool(reachable)
         return Explanation(Cause.PORT_CLOSED, message, evidence, NO_FIX, advice, True)
@@ -91,9 +102,7 @@ def _retargeting(case: Case, old: int, new: int) -> Fix:
             flags += "--publish-rm", show_port(port), "--publish-add", show_port(port | {"TargetPort": new})
     warning = f"Port {new} can then be reached from outside." * bool(flags)
     for name, value in case.service.labels.items():
-        if (
-            name.startswith(("traefik.", "caddy"))
-            and (changed := re.sub(rf"(^|upstreams ){old}\b", rf"\g<1>{new}", value)) != value
-        ):
-            flags += "--label-add", f"{name}={changed}"
+        label = f"{name}={value}"
+        if (match := ROUTING_LABEL.match(label)) and int(match[1]) == old:
+            flags += "--label-add", f"{label[: match.start(1)]}{new}{label[match.end(1) :]}"
     return case.update(*flags).warned(warning)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.why import process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
@@ -77,8 +78,10 @@ def check_cpu(case: Case) -> CheckResult:
         return CheckResult(throttled)
     if share < _SEVERE_THROTTLING or usage.periods < _MIN_PERIODS or not usage.is_throttled_now:
         return CheckResult(doubts=(throttled,))
-    fix = case.update("--limit-cpu", f"{_higher_limit(case, cpus):g}")
-    advice = "The new limit is an estimate. If the program is meant to be held back, nothing is wrong."
+    higher = _higher_limit(case, cpus)
+    fix = case.update("--limit-cpu", f"{higher:g}") if higher > cpus else NO_FIX
+    advice = "The new limit is an estimate." if fix else f"{case.node} has no more CPUs, so spread the load."
+    advice += " If the program is meant to be held back, nothing is wrong."
     return CheckResult(
         problem=Explanation(Cause.CPU_THROTTLED, throttled, ("It is throttled now.",), fix, advice, True)
     )

@@ -138,3 +138,19 @@ def test_any_mixture_of_lines_can_be_diagnosed():
     )
     for _ in range(60):
         assert not any("internal" in text for text in diagnose(case_of(*chance.choices(lines, k=8))).unchecked)
+
+
+@pytest.mark.parametrize("secret", ["correct horse battery staple", 'correct\\"horse-battery'])
+@pytest.mark.parametrize("padding", [1, 485])
+def test_no_part_of_a_secret_is_shown(secret, padding):
+    diagnosis = diagnose(case_of(f"FATAL{'  ' * padding}at {secret} {'a' * 9}", env=(f"DB_PASSWORD={secret}",)))
+    assert "horse" not in repr(diagnosis)
+
+
+@pytest.mark.parametrize("line", ["the server is misconfigured", "failed to find application.yml", "Invalid locale: x"])
+def test_a_known_error_is_not_guessed_from_similar_words(line):
+    assert diagnose(case_of(f"FATAL {line}")).explanation.cause != "program-setup"
+
+
+def test_a_line_of_blanks_in_a_traceback():
+    assert records(["Traceback (most recent call last):", f"{' ' * 2000}a", "KeyError: 1"])[0].summary == "KeyError: 1"

@@ -158,3 +158,29 @@ def test_a_named_service_that_is_down_is_a_probable_cause():
 def test_secrets_in_a_repeated_error_are_masked():
     for last in (1, 120):
         assert "hunter2" not in repr(examined(*repeated("ERROR hunter2 is odd", last), env=("DB_PASSWORD=hunter2",)))
+
+
+def test_only_the_label_of_the_port_is_changed():
+    labels = {"traefik.http.services.a.loadbalancer.server.port": "80", "traefik.http.middlewares.a.average": "80"}
+    assert "average" not in str(examined(sockets={8000: ("::",)}, labels=labels).explanation.fix)
+
+
+@pytest.mark.parametrize("port", [9000, 9229, 5432])
+def test_no_fix_publishes_a_private_port(port):
+    explanation = examined(sockets={port: ("::",)}, ports=PUBLISHED).explanation
+    assert (explanation.cause, bool(explanation.fix)) == ("port-closed", False)
+
+
+@pytest.mark.parametrize(("variable", "is_changed"), [("DB_HOST=localhost", False), ("BIND_ADDRESS=localhost", True)])
+def test_only_the_address_to_listen_on_is_opened(variable, is_changed):
+    assert bool(examined(sockets={80: ("127.0.0.1",)}, ports=PUBLISHED, env=(variable,)).explanation.fix) is is_changed
+
+
+@pytest.mark.parametrize("line", ["the attempt was unsuccessful", "success=false", "db is not yet ready for queries"])
+def test_a_negation_is_no_recovery(line):
+    assert cause(examined(*repeated("ERROR shard 7 is gone"), (0, line)))
+
+
+def test_an_error_that_a_client_may_have_caused_is_noticed():
+    diagnosis = examined(*repeated("ERROR the gateway responded with status 401"))
+    assert (cause(diagnosis), len(diagnosis.doubts)) == ("", 1)
