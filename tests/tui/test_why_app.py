@@ -162,11 +162,11 @@ async def test_a_running_service_is_examined_only_when_asked(monkeypatch) -> Non
 
 
 async def test_a_stack_shows_its_running_service_that_does_not_work(monkeypatch) -> None:
-    problem = Explanation(ServiceCause.PORT_CLOSED, "its door is shut", confirmed=True)
+    problem = Explanation(ServiceCause.PORT_CLOSED, "its door is shut", advice="Open the door.", confirmed=True)
     checks = (lambda case: CheckResult(problem=problem if case.service.name == "shop_api" else None),)
     monkeypatch.setattr("backends.diagnosis.why.stages.running.CHECKS", checks)
     async with stage() as s:
         await s.line("why shop")
-        await s.until(
-            lambda: any(one.sentence == problem.message for one in s.app.workspace.page._entries), "the cause"
-        )
+        await s.see("its door is shut")
+        await s.line("why shop_api")
+        await s.see("Open the door.")

@@ -191,6 +191,9 @@ def _print(
             sheet.fix(entry)
         else:
             sheet.entry(entry, is_brief=len(entries) > 1)
+    if entries and members:
+        sheet.gap()
+        sheet.examined_note(members)
     for row in sheet.rows:
         plain.line(row, replace(style, width=0))
 

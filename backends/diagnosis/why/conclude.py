@@ -13,6 +13,7 @@ from backends.diagnosis.why.explain import examine, explain
 from backends.diagnosis.why.last_change import LastChange, as_attempted, last_change, own_update, repeated
 from backends.diagnosis.why.log.errors import excerpt
 from backends.diagnosis.why.stages.program.settings import empty_variables
+from backends.diagnosis.why.stages.running.result import vagueness
 from backends.state.secrets import service_secrets
 from backends.state.service_health import Problem
 from backends.util.redaction import HIDDEN, SecretValues, redacted_text, secrets_of
@@ -105,7 +106,7 @@ def _diagnose(case: Case) -> Diagnosis:
 def _examined(case: Case) -> Diagnosis:
     """The explanation is ``UNEXPLAINED`` if no check has found a problem."""
     results, secrets = examine(case), service_secrets(case.service, case.snapshot)
-    problems = sorted((one.problem for one in results if one.problem), key=_vagueness)
+    problems = sorted((one.problem for one in results if one.problem), key=vagueness)
     explanation = _with_fix(problems[0], problems[0].fix, case) if problems else _bare(case)
     others = (one.sentence for one in problems if one.cause not in (explanation.cause, ServiceCause.REPEATED_ERROR))
     unchecked, inaccessible = _unchecked(case)
@@ -128,10 +129,6 @@ def _examined(case: Case) -> Diagnosis:
         checked=safe(*(one.in_order for one in results)),
         doubts=safe(*others, *(text for one in results for text in one.doubts)),
     )
-
-
-def _vagueness(explanation: Explanation) -> tuple[bool, bool]:
-    return not explanation.confirmed, explanation.cause in (ServiceCause.REPEATED_ERROR, ServiceCause.UNREACHABLE)
 
 
 def _with_fix(explanation: Explanation, fix: Fix, case: Case) -> Explanation:

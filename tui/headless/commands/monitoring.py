@@ -24,7 +24,7 @@ class WhyCommand(WithJson):
     watched = "node service task network"
     error_code = 3
     exit_codes = {
-        0: "healthy",
+        0: "no problem found",
         1: "problems found",
         2: "usage, or unknown name",
         3: "no response, not a manager, or what you named is still starting, updating or stopping",

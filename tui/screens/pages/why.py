@@ -188,14 +188,12 @@ class WhyPage(FactsPage):
             self._read_if_due(entry, task, ctx)
         if self._found is not None and (diagnosis := self._found.diagnosis) is not None:
             service = snapshot.services.get(entry.key.id)
-            if (has_recovered and not _may_have_failed(entry)) or (
-                service is not None and service.version != diagnosis.version
-            ):
+            has_changed = service is not None and service.version != diagnosis.version
+            is_current = not has_changed and (not has_recovered or _may_have_failed(entry))
+            if not is_current:
                 explanation = replace(diagnosis.explanation, fix=NO_FIX, advice="")
                 diagnosis = replace(diagnosis, explanation=explanation, accept=NO_FIX)
-            entry = replace(
-                entry.explained(diagnosis), compose=self._found.compose if diagnosis.explanation.fix else ()
-            )
+            entry = replace(entry.explained(diagnosis), compose=self._found.compose if is_current else ())
         self._shown = entry
 
     def _with_examination(self, entry: WhyEntry, ctx: RenderContext) -> WhyEntry:
@@ -258,7 +256,9 @@ class WhyPage(FactsPage):
                 "fix", "applied" if entry.is_fine else (f"{sym('changing')} applied; watching the result", "chg")
             )
             sheet.compose(applied)
-        elif entry.is_problem and self._found is None and not entry.check and not ctx.replay:
+        elif (
+            entry.is_problem and entry.diagnosis is None and self._found is None and not entry.check and not ctx.replay
+        ):
             sheet.summary(entry)
             sheet.fact("", (f"{sym('changing')} diagnosing", "chg"))
         else:
@@ -306,7 +306,7 @@ class WhyPage(FactsPage):
         node_ids = [id for id, name in relations(self.ui.cluster.snapshot).node_names.items() if name in names]
 
         async def again() -> None:
-            await self.ui.prompts.reach(node_ids, to="find out why the service fails")
+            await self.ui.prompts.reach(node_ids, to="gather more evidence")
             self._forget_examinations()
             self._select(self._shown)
             self._show()

@@ -51,16 +51,18 @@ class WhySheet(Sheet):
     def all_fine(self, group: Key | None, running: Sequence[WhyEntry]) -> None:
         """``running`` has the members of a stack or project that run, whether they were examined or not."""
         self.text(bullet("ok"), f"no problems in {_members(self.ctx.snapshot, group)}")
-        examined = [entry for entry in running if entry.examination]
         if group is None:
             self.note("That is Docker's view. To check whether a running program works, ask why of it by name.")
-        elif examined:
-            self.note(f"Examined {len(examined)} of {len(running)} that run: ports, log, peers, disks, memory and CPU.")
-        for entry in examined:
+        self.examined_note(running)
+        for entry in running:
             if entry.examination and (entry.examination.doubts or entry.examination.inaccessible):
                 self.summary(entry)
                 self.facts("noticed", entry.examination.doubts)
                 self.facts("unchecked", entry.examination.unchecked)
+
+    def examined_note(self, running: Sequence[WhyEntry]) -> None:
+        if count := sum(entry.examination is not None for entry in running):
+            self.note(f"Examined {count} of {len(running)} that run: ports, log, peers, disks, memory and CPU.")
 
     def summary(self, entry: WhyEntry) -> None:
         self.gap()
@@ -110,7 +112,10 @@ class WhySheet(Sheet):
         self.facts("advice", diagnosis.explanation.advice.splitlines() if diagnosis else ())
         if entry.key.kind is Kind.CONTAINER:
             self.compose(
-                entry.compose, "Change its file too, or Compose undoes the fix:" if entry.fix else "In its file:"
+                entry.compose,
+                "Change its file too, or Compose undoes the fix:"
+                if entry.fix
+                else "Set this, in the syntax that its file uses:",
             )
         else:
             self.compose(entry.compose)

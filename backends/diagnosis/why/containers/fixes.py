@@ -42,10 +42,10 @@ _SETTINGS = {
     "limit-pids": _Setting("--pids-limit", "pids_limit", True),
     "restart-condition": _Setting("--restart", "restart", True),
     "network-add": _Setting("--network", "networks-"),
-    "env-add": _Setting("--env", "environment-"),
+    "env-add": _Setting("--env", "environment"),
     "publish-add": _Setting("--publish", "ports-"),
     "mount-add": _Setting("--mount", "volumes-"),
-    "label-add": _Setting("--label", "labels-"),
+    "label-add": _Setting("--label", "labels"),
     "cap-add": _Setting("--cap-add", "cap_add-"),
     "group-add": _Setting("--group-add", "group_add-"),
     "host-add": _Setting("--add-host", "extra_hosts-"),
@@ -193,7 +193,13 @@ def _compose_lines(changes: list[_Change], container: Container) -> Iterator[str
     for change in changes if container.project else ():
         key, sign = change.setting.compose_key, "-" if change.is_removal else "+"
         parent, _, child = key.rpartition(".")
-        if key.endswith("-"):
+        if change.flag in ("env-add", "label-add"):
+            name, _, text = change.value.partition("=")
+            yield from (
+                f"      {key}:",
+                f"{sign}       {name}: {_compose_value(change._replace(value=text), container)}",
+            )
+        elif key.endswith("-"):
             yield from (f"      {key[:-1]}:", f"{sign}       - {_compose_value(change, container)}")
         elif parent:
             yield from (f"      {parent}:", f"{sign}       {child}: {_compose_value(change, container)}")

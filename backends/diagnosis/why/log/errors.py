@@ -9,14 +9,15 @@ from statistics import median
 from typing import NamedTuple
 
 from backends.diagnosis.why.diagnosis import GAP
-from backends.diagnosis.why.log.records import REQUEST, Level, LogRecord, is_filler, records, source_lines
+from backends.diagnosis.why.log.records import Level, LogRecord, is_filler, records, source_lines
 
 #: What a program logs because it is ending, whatever the reason.
 _SHUTDOWN = re.compile(
     r"(?i)\b(exit(ed|ing)? (normally|unexp|with|code|status)|start-?up failed|npm err(or|!)? (code|a complete|path)"
     r"|(failed|unable) to start\W*$|failed to boot|HaltServer|shutting down|starting shutdown|is shut down"
     r"|found in configuration|initiali[sz]ation (aborted|failed)|failed to initialize plugins|registration as a"
-    r"|aborting\W*$|aborting startup|terminating connection|failed to (post process the|load) configuration( file\b|$)"
+    r"|aborting\W*$|aborting startup|terminating (connection|background)"
+    r"|failed to (post process the|load) configuration( file\b|$)"
     r"|can't continue|exiting\W*$|finished with error|could not create the Java Virtual|Program will exit)"
 )
 _READY = re.compile(
@@ -46,7 +47,7 @@ _MAYBE_CLIENTS_FAULT = re.compile(
 )
 #: A request or a session that went well.
 _SUCCESS = re.compile(
-    r'(?i)HTTP/[\d.]+" [23]\d\d\b|\b(status(_?code)?\W{1,3}|(GET|POST|PUT) \S+ (-> )?)[23]\d\d\b|new client connected'
+    r"(?i)\b(status(_?code)?\W{1,3}|(GET|POST|PUT) \S+ (-> )?)[23]\d\d\b|new client connected"
     r"|connection authorized|\b(ok|served|processed|succe(ss|ssful|ssfully|eded))\b"
 )
 #: How a program advises its user.
@@ -54,10 +55,13 @@ _ADVICE = re.compile(
     r"(?i)\b(you (should|need to|must|can|may)|please|try (to )?\w+ing|consider|make sure|check (that|your|if)"
     r"|did you mean|either (raise|increase))\b.*"
 )
-#: The failures of a statement for which the server is to blame.
-_SERVERS_FAULT = re.compile(r"(?i)could not (open|write|extend|resize|create|read|access)|out of (shared )?memory")
+#: The failures of a statement or a connection for which the server is to blame.
+_SERVERS_FAULT = re.compile(
+    r"(?i)could not (open|write|extend|resize|create|read|access)|out of (shared )?memory|too many (conn|open)"
+    r"|max_allowed_packet|no space|read-only"
+)
 #: Messages that a program logs once, when a lasting state begins.
-_LASTING = re.compile(r"reached (pm\.)?max_children|has no server available")
+_LASTING = re.compile(r"reached (pm\.)?max_children|has no server available| is DOWN, .* 0 active and 0 backup")
 _CURL_METER = re.compile(r"\s*(% Total|Dload +Upload|(\d[\d.kMG]* +){8}[\d:-]{7,}(?!.*curl:))")
 #: Records in which to look for the last error, and for the ones that led to it.
 _LAST_RECORDS, _MAX_RECORDS = 15, 80
@@ -75,9 +79,8 @@ def is_shutdown_noise(record: LogRecord) -> bool:
 
 
 def is_clients_fault(record: LogRecord) -> bool:
-    if record.has_statement:
-        return not _SERVERS_FAULT.search(record.head)
-    return bool(_CLIENTS_FAULT.search(record.summary))
+    is_about_client = record.has_statement or _CLIENTS_FAULT.search(record.summary)
+    return bool(is_about_client) and not _SERVERS_FAULT.search(record.head)
 
 
 def may_be_clients_fault(record: LogRecord) -> bool:
@@ -152,6 +155,12 @@ def without_noise(lines: Sequence[str]) -> list[str]:
     return [line for line in dict.fromkeys(lines[::-1]) if line.strip() and not _CURL_METER.match(line)][::-1]
 
 
+def before_shutdown(log: Sequence[LogRecord]) -> Sequence[LogRecord]:
+    """Drops what a program has logged since it was told to stop."""
+    stops = (at for at, record in enumerate(log) if re.search(r"(?i)SIG(TERM|QUIT)|shutting down", record.head))
+    return log[: next(stops, None)]
+
+
 def excerpt(log: Sequence[str], error: LogRecord | None = None) -> list[str]:
     """Returns the last lines without source code: from shortly before ``error``, or with it above them."""
     source = set(source_lines(log))
@@ -188,13 +197,13 @@ def repetitions(log: Sequence[LogRecord], now: float) -> Iterator[Repetition]:
     """Groups the recent warnings and errors by template, in the order in which they last occurred."""
     positions: dict[str, list[int]] = {}
     for at, record in enumerate(log):
-        is_notable = record.level not in (Level.INFO, Level.NONE)
+        is_notable = record.complains or record.level is Level.WARNING
         if is_notable and record.time is not None and now - record.time <= _RECENT:
             positions.setdefault(record.template, []).append(at)
     calm = {at: record.head for at, record in enumerate(log) if record.level < Level.COMPLAINT}
     calm = {at: text for at, text in calm.items() if not _NEGATED.search(text)}
-    recoveries = [at for at, text in calm.items() if _RECOVERED.search(text) and not REQUEST.search(text)]
-    successes = [at for at, text in calm.items() if _SUCCESS.search(text)]
+    recoveries = [at for at, text in calm.items() if _RECOVERED.search(text) and not log[at].status]
+    successes = [at for at, text in calm.items() if (log[at].status < 400 if log[at].status else _SUCCESS.search(text))]
     for places in sorted(positions.values(), key=lambda places: places[-1]):
         relapses = sum(any(earlier < at < later for at in recoveries) for earlier, later in pairwise(places))
         has_recovered = any(at > places[-1] for at in recoveries) and relapses < _RELAPSES

@@ -46,13 +46,13 @@ _DISMISSED = re.compile(
 )
 _HARMLESS = re.compile(rf"{_WARNING.pattern}|(?<![/-])\b(info|notice|note|debug)\b(?![./-])|{_DISMISSED.pattern[4:]}")
 #: A line of an access log, whose path and user agent are the client's words.
-REQUEST = re.compile(r'"[A-Z]{3,7} \S+ HTTP/[\d.]+" (?P<status>\d{3})\b')
+_REQUEST = re.compile(r'"[A-Z]{3,7} \S+ HTTP/[\d.]+" (\d{3})\b|(?<=\d) (\d{3}) \+?\d+ - - \S{4} .*"[A-Z]{3,7} ')
 
-_FRAME = re.compile(r'\s+(at |File "|from \S+:\d|raise |\.\.\. \d+ |\S+:\d+( \+0x\w+)?$)|#\d+ ')
+_FRAME = re.compile(r'\s+(at |File "|from \S+:\d|raise |\.\.\. \d+ |\S+:\d+( \+0x\w+)?( fp=.*)?$|\d+: 0x)|#\d+ ')
 #: Lines that belong to a stack trace, but say nothing.
 _FILLER = re.compile(
     r"\W*$|Traceback \(most recent|During handling of|The above exception|Stack trace:|Require stack:|- /|Node\.js v\d"
-    r"|Emitted 'error' event|goroutine \d+ \[|created by |[\w./*()-]+\.[\w*()]+\(.*\)$|\(Background on this error"
+    r"|Emitted 'error' event|goroutine \d+ |created by |[\w./*()-]+\.[\w*()]+\(.*\)$|\(Background on this error"
     r"|\s+(code|errno|syscall|path|address|port|hostname|requireStack|\[errors\]): \S+( \S+){0,3}$"
 )
 _EXCEPTION = re.compile(
@@ -62,7 +62,7 @@ _EXCEPTION = re.compile(
 #: The further lines of a message of PostgreSQL or its tools.
 _FOLLOW_UP = re.compile(r"(?:\w+: |.{0,80}?\] (?:\S+ )?)?(?P<kind>DETAIL|HINT|CONTEXT|STATEMENT|QUERY|detail|hint): +")
 #: What precedes the message after a level or a timestamp: process IDs and the like.
-_DECORATION = re.compile(r"[\]:\s]*(?:\d+#\d+: (?:\*\d+ )?|\(\d+\) : |LOG: +|[#*] )?")
+_DECORATION = re.compile(r"[\]:\s]*(?:\d+#\d+: (?:\*\d+ )?|\(\d+\) : |LOG: +|(?i:error): +|[#*] )?")
 _REDIS = re.compile(r"\d+:[MCSX] \d\d \w{3} \d{4} [\d:.]+ (?P<level>[#*.-]) ")
 #: The fields of a structured line that hold the error itself, a stack trace, or nothing about the error.
 _ERROR_FIELD = re.compile(r"(?i)(?:err|error|exception|reason|cause)(?:\.(?:message|msg))?")
@@ -96,6 +96,18 @@ class LogRecord:
         return bool(_DISMISSED.search(self.head))
 
     @cached_property
+    def status(self) -> int:
+        """The HTTP status in a line of an access log, or 0."""
+        request = _REQUEST.search(self.head)
+        return int(request[1] or request[2]) if request else 0
+
+    @property
+    def complains(self) -> bool:
+        """Whether it reports a failure, if only as a warning."""
+        is_warning = self.level is Level.WARNING and (_COMPLAINT.search(self.head) or _ERROR.search(self.head))
+        return self.level > Level.NONE or self.status >= 500 or bool(is_warning)
+
+    @cached_property
     def text(self) -> str:
         return "\n".join(self.lines)
 
@@ -113,6 +125,8 @@ class LogRecord:
     @cached_property
     def template(self) -> str:
         """Equal for the repetitions of a message."""
+        if self.status:
+            return str(self.status)
         return re.sub(r"\b(?=[a-f]*+\d)[\da-f]++\b|\d+", "0", re.split(r", client: |  \w+=", self.summary)[0])
 
 
@@ -140,7 +154,7 @@ def _level(line: str) -> Level:
     word, end = plain_level(line)
     if word and not (word in ("Alert", "Trace", "Critical", "Severe") and _is_sentence(line, word, end)):
         return Level.FATAL if _FATAL.match(line, end + 1) else _LEVELS[word[:3].upper()]
-    if REQUEST.search(line):
+    if _REQUEST.search(line):
         return Level.INFO
     error, harmless = _ERROR.search(line), _HARMLESS.search(line)
     if harmless and not (error and error.start() < harmless.start()):
@@ -173,6 +187,8 @@ class _Reader:
         if line.startswith(("During handling of", "The above exception")):
             self._kind = "chain"
             return True
+        if self._ends_quote(line):
+            return True
         if self._in_traceback:
             return self._takes_in_traceback(line)
         if _FRAME.match(line) or is_filler(line):
@@ -186,10 +202,21 @@ class _Reader:
         is_announced = self._level >= Level.WARNING and self._level is not Level.NONE and not self._exceptions
         if exception and (exception["inner"] or is_indented or (is_announced and "." in exception["text"].split()[0])):
             self._exceptions.append(exception["text"].rstrip(": "))
-        elif is_indented or self._continues_config_error(line):
+        elif is_indented or line.startswith("[signal ") or self._continues_config_error(line):
             self._add_follow_up(line)
         else:
             return False
+        return True
+
+    def _ends_quote(self, line: str) -> bool:
+        """Joins the rest of a message that quotes a value with a line break."""
+        last = self._exceptions[0] if self._exceptions else self._head
+        quote = line[0]
+        if quote not in "\"'" or last.count(quote) % 2 == 0 or line.count(quote) % 2 == 0:
+            return False
+        joined = f"{last}\\n{line}"
+        self._exceptions = [joined if text == last else text for text in self._exceptions]
+        self._head = joined if self._head == last else self._head
         return True
 
     def _takes_traceback(self) -> bool:

@@ -15,7 +15,7 @@ from backends.diagnosis.why import process
 from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation, joined_advice
-from backends.diagnosis.why.log.errors import without_noise
+from backends.diagnosis.why.log.errors import before_shutdown, without_noise
 from backends.diagnosis.why.queries import Bindings, ContainerFile
 from backends.diagnosis.why.stages.connections import (
     FAILED,
@@ -420,7 +420,7 @@ def _is_loading(case: Case) -> bool:
 
 def _has_started(check: _FailingCheck) -> bool:
     """Whether the log names the check's port, or ends by saying that the server is up."""
-    last = "".join(check.case.log[-1:]).lower()
+    last = "".join(record.head for record in before_shutdown(check.case.records)[-1:]).lower()
     is_up = re.search(r"\b(listening|serving|ready (to|for)|server started)\b", last)
     if not is_up and not _is_loading(check.case):
         is_up = check.case.logged(r"(?i)(^|\])\W*((server|app\w*) (is )?)?ready\b|started \w+ in [\d.]+ seconds")

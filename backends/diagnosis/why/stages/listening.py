@@ -28,6 +28,7 @@ _OPTION = (
 _VARIABLE = r"(?:HTTP_|SERVER_|APP_|LISTEN_)?PORT|(?:LISTEN|BIND)(?:_ADDR(?:ESS)?)?|ASPNETCORE_HTTP_PORTS"
 #: An indented ``port`` may be that of another server.
 _DIRECTIVE = rf"(?im)(?:^(?:[^#\n]*[{{;])?[ \t]*(?:listen|bind)|^(?:server\.|http_)?port)[ \t:=]+{_PORT}"
+_CADDY_SITE = r"(?m)^\S*:(\d{2,5}) *\{?$"
 ROUTING_LABEL = re.compile(r"(?:traefik\.(?:\S+\.server\.)?port=|caddy.*upstreams )(\d{2,5})\b")
 #: What precedes an address on which a program is told to listen, as opposed to one that it connects to.
 _BEFORE_OWN_ADDRESS = (
@@ -79,7 +80,8 @@ def configured(case: Case) -> dict[int, str]:
             sources[f"the variable {name}"] = re.findall(f"^{_PORT}$", value)
     for path, file in process.attached_files(case).items():
         if file.kind == "config":
-            sources[str(file)] = re.findall(_DIRECTIVE, process.text_of(case, path))
+            pattern = _CADDY_SITE if path.endswith("Caddyfile") else _DIRECTIVE
+            sources[str(file)] = re.findall(pattern, process.text_of(case, path))
     return {int(port): source for source, ports in sources.items() for port in ports}
 
 

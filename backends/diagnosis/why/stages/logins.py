@@ -56,6 +56,7 @@ def _rejected(case: Case, lines: Sequence[str]) -> Explanation | None:
     if len(servers) == 1 and set(ours.values()) & set(passwords(servers[0].service).values()):
         message += ", although both specs have the same password; its data may hold an older one"
     advice = f"Give it the user and the password that the server expects. {_FIRST_START}"
+    advice += " A secret that was created with echo ends with a newline." * bool(case.service.secrets)
     evidence = tuple(
         f"{service.name} has its credentials in {listing(sources)}"
         for service in (case.service, *(each.service for each in servers))

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from backends.diagnosis.why.case import Case, CauseRule
+from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.stages.program import (
     configs,
     data,
+    disks,
     exits,
     files,
     known,
@@ -29,14 +31,11 @@ def _exited(case: Case) -> Explanation | None:
     has_failed = task.state == "failed" and "non-zero exit" in task.error and task.exit_code not in (126, 127)
     if not (has_failed or task.state == "complete") or case.is_unhealthy:
         return None
-    return (
-        resources.out_of_memory(case)
-        or exits.signalled(case)
-        or exits.split_script(case)
-        or explain_log(case, LOG_RULES)
-        or settings.empty_value(case)
-        or exits.finished(case)
-    )
+    found = resources.out_of_memory(case) or exits.signalled(case) or exits.split_script(case)
+    found = found or explain_log(case, LOG_RULES)
+    if found and (found.confirmed or found.cause is not ServiceCause.DATA_DAMAGED):
+        return found
+    return disks.full_unsaid(case) or found or settings.empty_value(case) or exits.finished(case)
 
 
 RULES: tuple[CauseRule, ...] = (_exited,)

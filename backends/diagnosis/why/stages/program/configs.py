@@ -42,6 +42,7 @@ class Place(NamedTuple):
     name: str
     path: str = ""
     line: int = 0
+    setting: str = ""
     value: str = ""
 
     def __str__(self) -> str:
@@ -67,17 +68,17 @@ def file_name(case: Case, path: str) -> str:
 
 
 def places_of(case: Case, name: str) -> Iterator[Place]:
-    """Yields where the pattern ``name`` is set, in the order in which settings override each other."""
-    setting = rf"(?i)(?<![\w.]){name}(?![\w.-])(?:[ \t]*[=: ][ \t]*['\"]?([^\s'\";#]*))?"
+    """Yields where ``name``, a pattern without groups, is set, in the order in which settings override each other."""
+    setting = rf"(?i)(?<![\w.])({name})(?![\w.-])(?:[ \t]*[=: ][ \t]*['\"]?([^\s'\";#]*))?"
     if match := re.search(setting, " ".join(process.command(case)[1:])):
-        yield Place("its command", value=match[1] or "")
+        yield Place("its command", "", 0, *match.groups(""))
     for variable, value in mapping(case.service.env).items():
         if match := re.search(setting, f"{variable}={value}"):
-            yield Place(f"the variable {variable}", value=match[1] or "")
+            yield Place(f"the variable {variable}", "", 0, *match.groups(""))
     for path in supplied_files(case):
         for number, line in reversed(list(enumerate(process.text_of(case, path).splitlines(), 1))):
             if not line.lstrip().startswith(("#", ";", "//")) and (match := re.search(setting, line)):
-                yield Place(file_name(case, path), path, number, match[1] or "")
+                yield Place(file_name(case, path), path, number, *match.groups(""))
 
 
 def editing(case: Case, path: str) -> tuple[Fix, str]:
@@ -149,6 +150,7 @@ def _in_file(case: Case, record: LogRecord, path: str, text: str, *, is_named: b
     fix, storing = editing(case, path)
     where = f"line {number} of " * bool(number) + (path if fix else name)
     template = ", or the template that it is made from" * (name == path)
-    advice = joined_advice(f"Correct {where}{template}.", case.advice_on(record), storing)
+    action = "Add a newline to" if "Missing LF" in text else "Correct"
+    advice = joined_advice(f"{action} {where}{template}.", case.advice_on(record), storing)
     lines = process.text_of(case, path).splitlines()
     return Explanation(Cause.CONFIG_SYNTAX, message, (), fix, advice, bool(lines) and (is_named or bool(number)))

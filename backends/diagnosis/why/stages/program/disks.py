@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
+
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.queries import InspectQuery
+from backends.diagnosis.why.queries import InspectQuery, NodeOutputQuery
 from backends.diagnosis.why.usage import Disk, DisksQuery
 from backends.model import Kind, MountSpec
 from backends.model.spec import nested
 from backends.util.wording import size
 
 _MIB = 1 << 20
+#: A disk with more bytes available is not full.
+FULL_BYTES = 64 * _MIB
 #: Bytes with which a disk still counts as full once a write has failed. A database frees the file that did not fit.
 _LEFT_AFTER_FAILURE = 1024 * _MIB
 
@@ -54,6 +58,18 @@ def full(case: Case, mount: MountSpec | None, evidence: tuple[str, ...], *, is_s
     fix = NO_FIX if mount and (mount.type == "bind" or not source or _has_own_device(case, mount)) else fix
     advice = f"Free space on the file system of {source or (mount and mount.target)}, or enlarge it."
     return Explanation(Cause.NO_SPACE, message, evidence, fix, advice, is_sure)
+
+
+def full_unsaid(case: Case) -> Explanation | None:
+    """Looks at the data of a task that has failed. A program that maps its files dies without naming the reason."""
+    sources = {each.get("Destination"): each.get("Source") for each in case.container.get("Mounts") or ()}
+    for mount in case.service.mounts if case.task.failed else ():
+        if mount.holds_data and (source := sources.get(mount.target)):
+            output = case.ask(NodeOutputQuery(case.task.node_id, ("df", "-Pk", source))) or ""
+            if (space := re.search(r" (\d+) +100% ", output)) and int(space[1]) * 1024 < FULL_BYTES:
+                evidence = (f"{mount.target} has {size(int(space[1]) * 1024)} free.",)
+                return full(case, mount, evidence, is_sure=bool(case.logged("SIGBUS|Bus error")))
+    return None
 
 
 def _has_own_device(case: Case, mount: MountSpec) -> bool:

@@ -28,7 +28,7 @@ class _KnownError(NamedTuple):
 
 _LIMITS = (
     _KnownError(
-        r"too many clients already|(^|1040\W+|08004\W+)too many connections|remaining connection slots are reserved",
+        r"too many clients already|(^|1040\W+|08004\W+|\()too many connections|remaining connection slots are reserved",
         "the database has reached its limit of connections, max_connections",
         "Raise max_connections on the server, or shrink the connection pools of its clients.",
         "max[_-]connections",
@@ -204,7 +204,8 @@ _SETUP = (
     _KnownError(
         r"Client \S+ disconnected[,:] not authori[sz]ed",
         "Mosquitto refuses its clients: they send a wrong login, or none, and anonymous access is off",
-        "Give the clients a user from its password_file. On a private network, allow_anonymous true admits everyone.",
+        "Set a password_file, and give the clients a login from it. On a private network,"
+        " allow_anonymous true admits everyone.",
         "(?:allow_anonymous|password_file|listener)",
     ),
     _KnownError(
@@ -242,6 +243,12 @@ _SETUP = (
         "(?:fastcgi|proxy|uwsgi)_pass",
     ),
     _KnownError(
+        r"is DOWN, reason: Layer7 (wrong status|invalid response)",
+        "HAProxy has taken its last server out of use, because that fails the HTTP check",
+        "Correct the path in option httpchk, or what http-check expects. Otherwise repair that server's health page.",
+        "httpchk",
+    ),
+    _KnownError(
         "no resolver defined to resolve",
         "nginx has no resolver for a host name in a variable",
         "Add Docker's DNS server to its configuration: resolver 127.0.0.11;",
@@ -267,7 +274,7 @@ def _explained(cause: Cause, known: _KnownError, case: Case, match: re.Match[str
     if place is None:
         return Explanation(cause, known.message, advice=known.advice)
     fix, storing = editing(case, place.path) if place.path else (NO_FIX, "")
-    evidence = (f"It is set to {place.value} in {place}.",) if place.value else ()
+    evidence = (f"{place} has {place.setting} {place.value}",) if place.value else ()
     return Explanation(cause, known.message, evidence, fix, joined_advice(known.advice, storing))
 
 

@@ -66,7 +66,8 @@ def out_of_memory(case: Case) -> Explanation | None:
         advice = "Free memory on the node."
         advice += " Or set --reserve-memory, which may move the task away from local volumes." * case.in_swarm
         return Explanation(Cause.OUT_OF_MEMORY, message, evidence, NO_FIX, advice, True)
-    message = f"out of memory: the program was killed at its limit of {size(limit)}"
+    which = " of" if case.in_swarm else ", which is now"  # it can have been raised since
+    message = f"out of memory: the program was killed at its limit{which} {size(limit)}"
     return raising_memory(case, Cause.OUT_OF_MEMORY, message, evidence, is_recorded)
 
 
@@ -97,6 +98,8 @@ def _not_allocated(case: Case, match: re.Match[str]) -> Explanation | None:
 def _heap_full(case: Case, match: re.Match[str]) -> Explanation:
     heap, limit = _heap(case), case.service.resources.limit_memory
     megabytes = max(2 * (heap or limit) // _MIB, 512)
+    if heap and 8 * heap <= limit < 2 * megabytes * _MIB:  # there is room within the limit
+        megabytes = limit // 2 // _MIB
     more = ("--limit-memory", f"{2 * megabytes}m") if 0 < limit < 2 * megabytes * _MIB else ()
 
     def raised(text: str) -> str:
@@ -108,8 +111,9 @@ def _heap_full(case: Case, match: re.Match[str]) -> Explanation:
             fix = fixes.set_variable(case, name, raised(value), *more)
     if (changed := tuple(map(raised, words))) != words:
         fix = fixes.set_command(case, changed, *more)
-    message = "the program's maximum heap size is too small"
-    return Explanation(Cause.HEAP_FULL, message, (), fix, "Raise -Xmx or --max-old-space-size.", bool(heap))
+    message = f"the program's maximum heap size{f' of {size(heap)}' * bool(heap)} is too small"
+    advice = f"Raise {'--max-old-space-size' if 'JavaScript' in match.string else '-Xmx'}."
+    return Explanation(Cause.HEAP_FULL, message, (), fix, advice, bool(heap))
 
 
 def _needs_memory(case: Case, match: re.Match[str]) -> Explanation | None:

@@ -165,6 +165,15 @@ def _invalid(case: Case, match: re.Match[str]) -> Explanation | None:
     return None
 
 
+def _trailing_newline(case: Case, match: re.Match[str]) -> Explanation | None:
+    """Nobody can read a secret back, so this stays probable."""
+    if not (names := [name for name, _ in case.service.secrets]):
+        return None
+    message = f"a value ends with a newline, which comes from the secret {' or '.join(names[:4])}"
+    advice = "echo adds one. Create the secret again with printf, or strip the value in the program."
+    return Explanation(Cause.VARIABLE_INVALID, message, advice=advice)
+
+
 def _no_shell(case: Case, match: re.Match[str]) -> Explanation | None:
     words = process.command(case)
     if process.script_index(words) or not any(match[0] in word for word in words):
@@ -206,6 +215,7 @@ def _no_discovery(case: Case, match: re.Match[str]) -> Explanation:
 LOG_RULES: tuple[LogRule, ...] = (
     (r"both (\w+) and (\1_+FILE) are set", _exclusive),
     (r'^npm .*missing script: "?([\w:.-]+)', _npm_script),
+    (r"""\w(\\r)?\\n['"](\s|$)""", _trailing_newline),
     (r"^>>> '([\w-]+)(?:'| .--)", _no_value),
     (r"\$\{?[a-z]\w+\}?|&&", _no_shell),
     (

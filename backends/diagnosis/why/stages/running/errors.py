@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from backends.diagnosis.why.case import Case
@@ -20,12 +21,14 @@ from backends.diagnosis.why.stages.connections import failed_connections
 from backends.diagnosis.why.stages.dependencies import explain_connections
 from backends.diagnosis.why.stages.logins import explain_login
 from backends.diagnosis.why.stages.program.log import explain_record
-from backends.diagnosis.why.stages.running.result import CheckResult
+from backends.diagnosis.why.stages.running.result import CheckResult, vagueness
 from backends.model.spec import nested
 from backends.util.wording import duration, plural, times
 
-#: The occurrences that make a repetition, of an error with a known cause and of any other.
-_WITH_CAUSE, _WITHOUT_CAUSE = 2, 3
+#: The occurrences from which an error without a known cause is a problem.
+_MIN_REPETITIONS = 3
+#: Their patterns are so specific that neither the level nor other words of the message count.
+_SPECIFIC = (Cause.PROGRAM_LIMIT, Cause.PROGRAM_SETUP, Cause.LOGIN_REJECTED, Cause.OUT_OF_MEMORY)
 _MAX_EXPLAINED, _MAX_DOUBTS = 6, 3
 #: The facts may confirm these although the program works without what it misses.
 _OFTEN_HARMLESS = (
@@ -38,20 +41,22 @@ def check_log(case: Case) -> CheckResult:
     if case.timed_log is None:
         return CheckResult()
     repeated = [one for one in repetitions(case.records, case.node_time) if one.times[1:] or one.is_lasting]
-    own = [one for one in repeated if not is_clients_fault(one.record) and not is_shutdown_noise(one.record)]
-    unresolved = [one for one in own if not one.has_recovered][-_MAX_EXPLAINED:]
-    problems = [problem for one in unresolved if (problem := _problem(case, one))]
+    unresolved = [one for one in repeated if not one.has_recovered and not is_shutdown_noise(one.record)]
+    unresolved.sort(key=lambda one: not is_clients_fault(one.record))
+    problems = [problem for one in unresolved[-_MAX_EXPLAINED:] if (problem := _problem(case, one))]
     if problems:
-        return CheckResult(
-            problem=min(problems, key=lambda one: (not one.confirmed, one.cause is Cause.REPEATED_ERROR))
-        )
-    errors = [one for one in unresolved if one.record.level > Level.NONE][-_MAX_DOUBTS:]
-    if errors:
-        return CheckResult(doubts=tuple(f"{_frequency(case, one)}: {case.quote(one.record.summary)}" for one in errors))
+        return CheckResult(problem=min(problems, key=vagueness))
+    if errors := [one for one in unresolved if one.record.complains][-_MAX_DOUBTS:]:
+        return CheckResult(doubts=tuple(_doubt(case, one) for one in errors))
     lines = f"its last {plural(len(case.log), 'log line')}"
-    if any(one.record.level > Level.NONE for one in repeated):
-        return CheckResult(f"the errors that repeat in {lines} have ended, or are caused by its clients")
+    if any(one.record.complains for one in repeated):
+        return CheckResult(f"it has recovered from the errors that repeat in {lines}")
     return CheckResult(f"no error repeats in {lines}" if case.log else "its log is empty")
+
+
+def _doubt(case: Case, repetition: Repetition) -> str:
+    source = ", and caused by its clients" * is_clients_fault(repetition.record)
+    return f"{_frequency(case, repetition)}{source}: {case.quote(repetition.record.summary)}"
 
 
 def _frequency(case: Case, repetition: Repetition) -> str:
@@ -73,21 +78,45 @@ def _explained(case: Case, record: LogRecord) -> Explanation | None:
 def _problem(case: Case, repetition: Repetition) -> Explanation | None:
     """A fault that the facts confirm is one even if nothing has met it for a while. Any other error must go on."""
     record = repetition.record
-    if record.is_dismissed or may_be_clients_fault(record):
+    if record.is_dismissed:
         return None
-    explanation = _explained(case, record)
+    if is_clients_fault(record):
+        explanation = _refused_service(case, record)
+    else:
+        explanation = None if record.status else _explained(case, record)
+    is_known = explanation is not None and explanation.cause in _SPECIFIC
+    if may_be_clients_fault(record) and not is_known:
+        return None
     is_fact = explanation and explanation.confirmed and explanation.cause not in _OFTEN_HARMLESS
-    if record.level is Level.WARNING and not (is_fact or (explanation and explanation.cause is Cause.PROGRAM_LIMIT)):
-        return None
     if not is_fact and (repetition.is_among_successes or not repetition.goes_on(case.node_time)):
         return None
-    quote = case.quote(record.summary)
-    if explanation is not None:
-        return replace(explanation, quote=quote, evidence=(*explanation.evidence, _frequency(case, repetition)))
-    if record.level < Level.ERROR or (len(repetition.times) < _WITHOUT_CAUSE and not repetition.is_lasting):
+    quote, frequency = case.quote(record.summary), _frequency(case, repetition)
+    if explanation and (is_fact or record.level is not Level.WARNING or is_known):
+        return replace(explanation, quote=quote, evidence=(*explanation.evidence, frequency))
+    is_frequent = len(repetition.times) >= _MIN_REPETITIONS or repetition.is_lasting
+    if not is_frequent or record.level is Level.WARNING or is_clients_fault(record):
         return None
-    evidence = (_frequency(case, repetition),)
-    return Explanation(Cause.REPEATED_ERROR, f"it keeps logging: {quote}", evidence, advice=case.advice_on(record))
+    if record.status:
+        return Explanation(Cause.REPEATED_ERROR, f"it keeps responding with {record.status}", (frequency,), quote=quote)
+    message = f"it {'has logged' if repetition.is_lasting else 'keeps logging'}: {quote}"
+    return Explanation(Cause.REPEATED_ERROR, message, (frequency,), advice=case.advice_on(record))
+
+
+def _refused_service(case: Case, record: LogRecord) -> Explanation | None:
+    """A refused login matters if it is that of another service."""
+    refusal = re.search(r"""(?:no pg_hba.conf entry for host "|Access denied for user \S+@')([\d.]+)""", record.head)
+    if refusal is None:
+        return None
+    tasks = (task for task in case.snapshot.tasks.values() if task.is_up and task.service_id != case.service.id)
+    addresses = ((task, text) for task in tasks for network in task.networks for text in network.addresses)
+    owners = (
+        case.snapshot.services.get(task.service_id) for task, text in addresses if text.split("/")[0] == refusal[1]
+    )
+    if (client := next(filter(None, owners), None)) is None:
+        return None
+    known = explain_record(case, record, program.known.LOG_RULES)
+    advice = known.advice if known else f"Correct the user or password of {client.name}, or grant that account access."
+    return Explanation(Cause.LOGIN_REJECTED, f"it refuses the logins of {client.name}", advice=advice)
 
 
 def check_health(case: Case) -> CheckResult:

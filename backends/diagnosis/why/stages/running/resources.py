@@ -14,8 +14,8 @@ from backends.diagnosis.why.usage import Disk, Usage, UsageQuery
 from backends.model.load import HEAVY_THROTTLING, NEAR_LIMIT
 from backends.util.wording import listing, size
 
-#: A disk is full with less than both of these available, and almost full with less than the larger share.
-_FULL_BYTES, _FULL_SHARE, _ALMOST_FULL_SHARE = 64 << 20, 0.01, 0.05
+#: The available share below which a disk can be full, and below which it is almost full.
+_FULL_SHARE, _ALMOST_FULL_SHARE = 0.01, 0.05
 #: Periods of 100 ms. Fewer show only the start, for which most programs take all that they get.
 _MIN_PERIODS = 100
 _SEVERE_THROTTLING = 0.5
@@ -44,7 +44,7 @@ def _unwritable(case: Case, disk: Disk) -> Explanation | None:
         evidence = (f"{disk.target} is meant to be writable.",)
         return Explanation(Cause.READ_ONLY, message, evidence, advice=advice, confirmed=True)
     lacks_inodes = disk.inodes and not disk.free_inodes
-    if not lacks_inodes and (not disk.size or disk.available >= min(_FULL_BYTES, _FULL_SHARE * disk.size)):
+    if not lacks_inodes and (not disk.size or disk.available >= min(disks.FULL_BYTES, _FULL_SHARE * disk.size)):
         return None
     if mount and mount.type == "tmpfs":
         return disks.full_tmpfs(case, mount)

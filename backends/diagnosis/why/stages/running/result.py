@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.diagnosis import Explanation
 
 
@@ -16,3 +17,8 @@ class CheckResult(NamedTuple):
     """What it has noticed, without being sure that it is a problem."""
     unknown: str = ""
     """What it could not find out, although its reads have succeeded."""
+
+
+def vagueness(explanation: Explanation) -> tuple[bool, bool]:
+    """Sorts the most useful problem first."""
+    return not explanation.confirmed, explanation.cause in (ServiceCause.REPEATED_ERROR, ServiceCause.UNREACHABLE)

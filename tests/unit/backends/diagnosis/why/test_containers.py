@@ -84,7 +84,7 @@ def test_a_compose_container_gets_lines_for_its_file():
     entry = explained(
         "Error: connect ECONNREFUSED 127.0.0.1:6379", config=config, networks=ON_BACK, labels=member("api")
     )
-    assert compose_change(entry) == {"services": {"api": {"environment": ["REDIS_HOST=cache"]}}}
+    assert compose_change(entry) == {"services": {"api": {"environment": {"REDIS_HOST": "cache"}}}}
     assert "docker compose up -d api" in entry.diagnosis.explanation.advice
 
 

@@ -8,7 +8,17 @@ from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.queries import ContainerFile, ListenersQuery, TimedLogQuery
 from backends.diagnosis.why.report import WhyEntry
 from backends.diagnosis.why.usage import Disk, DisksQuery, Usage, UsageQuery, UsersQuery
-from backends.model import Kind, MountSpec, Network, PublishedPort, Resources, Service, ServiceNetwork
+from backends.model import (
+    Kind,
+    MountSpec,
+    Network,
+    PublishedPort,
+    Resources,
+    Service,
+    ServiceNetwork,
+    Task,
+    TaskAttachment,
+)
 from tests.unit.backends.diagnosis.why.cases import NOW, case_of
 
 MIB = 1 << 20
@@ -184,3 +194,16 @@ def test_a_negation_is_no_recovery(line):
 def test_an_error_that_a_client_may_have_caused_is_noticed():
     diagnosis = examined(*repeated("ERROR the gateway responded with status 401"))
     assert (cause(diagnosis), len(diagnosis.doubts)) == ("", 1)
+
+
+def test_an_access_log_with_only_failures_is_a_problem():
+    assert cause(examined(*repeated('1 "GET /a HTTP/1.1" 502 1'))) == "Probable cause: it keeps responding with 502"
+
+
+def test_a_refused_login_is_a_problem_only_if_it_is_that_of_a_service():
+    log = repeated("[Warning] Access denied for user 'shop'@'10.0.1.5' (using password: YES)")
+    assert "caused by its clients" in examined(*log).doubts[0]
+    networks = (TaskAttachment(network_id="net", addresses=("10.0.1.5/24",)),)
+    client = Task(id="t9", service_id="s2", state="running", networks=networks)
+    snapshot = {"services": {"s2": Service(id="s2", name="shop")}, "tasks": {"t9": client}}
+    assert cause(examined(*log, snapshot=snapshot)).endswith("it refuses the logins of shop")
