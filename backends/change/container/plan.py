@@ -167,7 +167,7 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
     notes = [*_task_notes(targets, "a replacement task gets the service's limits again", snapshot)]
     lines.append(f"The limits apply to {listing(names)} immediately; nothing restarts.")
     return PlanSummary(
-        title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes), action="Update limits of"
+        title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes), action="Update limits"
     )
 
 

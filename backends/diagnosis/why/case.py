@@ -190,10 +190,12 @@ class Case:
         advice = advice_on(error, self.records)
         return advice and f"The program says: {self.quote(advice)}."
 
+    def masked(self, text: str) -> str:
+        return redacted_text(service_secrets(self.service, self.snapshot).text(text))
+
     def quote(self, text: str) -> str:
         """Masks before it shortens, since a part of a secret would not be recognized."""
-        safe = redacted_text(service_secrets(self.service, self.snapshot).text(text))
-        return textwrap.shorten(safe, _MAX_QUOTE, placeholder="…").removesuffix(".")
+        return textwrap.shorten(self.masked(text), _MAX_QUOTE, placeholder="…").removesuffix(".")
 
     def logged(self, pattern: str) -> re.Match[str] | None:
         """Returns the match in the newest log line that has one."""

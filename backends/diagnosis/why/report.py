@@ -68,6 +68,11 @@ class WhyEntry:
         return self.is_fine and self.state == "healthy" and not self.check
 
     @property
+    def may_have_failed(self) -> bool:
+        """The list of containers does not tell a stop from an OOM kill, or from a start that failed."""
+        return self.key.kind is Kind.CONTAINER and self.is_fine and not self.is_running
+
+    @property
     def is_known_to_work(self) -> bool:
         """Whether an examination could read all that it needs, and has found nothing doubtful."""
         found = self.examination
@@ -96,7 +101,7 @@ class WhyEntry:
         if not (self.is_problem or has_cause or (diagnosis.error and self.key.kind is Kind.CONTAINER)):
             return entry
         is_stopped = self.state == "stopped" and self.key.kind is Kind.SERVICE
-        if self.key.kind is Kind.CONTAINER and self.is_fine and not self.is_running:
+        if self.may_have_failed:
             entry = replace(entry, state="failed")
         return replace(
             entry,
@@ -148,7 +153,7 @@ def running_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[Why
         entries = why_entries(snapshot, key, now)
     else:
         entries = _containers(snapshot, key, now)
-    return [entry for entry in entries if entry.is_running]
+    return [entry for entry in entries if entry.is_running or entry.may_have_failed]
 
 
 def _containers(snapshot: Snapshot, key: Key, now: float) -> list[WhyEntry]:

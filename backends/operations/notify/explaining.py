@@ -14,6 +14,7 @@ from backends.operations.notify.incidents import IncidentNews, ProblemNews, Reco
 from backends.operations.notify.notification import Notification, of_alarm
 from backends.operations.notify.symptoms import WORKLOAD_RULES, Gravity, Subject
 from backends.state.secrets import service_secrets
+from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text
 from backends.util.wording import duration, listing
 
@@ -75,7 +76,7 @@ def _explained(notification: Notification, entry: WhyEntry) -> Notification:
     fix = entry.fix
     notes = (
         fix.placeholders and f"Replace {listing(fix.placeholders)} first.",
-        diagnosis.retry and f"Then, on a manager: {diagnosis.retry}",
+        diagnosis.retry and f"Then, on {diagnosis.retry.node or 'a manager'}: {diagnosis.retry}",
         fix and fix.warning and f"Warning: {fix.warning}",
     )
     return replace(
@@ -85,8 +86,14 @@ def _explained(notification: Notification, entry: WhyEntry) -> Notification:
         fix=str(fix),
         fix_on=fix.node if fix else "",
         fix_notes=tuple(str(note) for note in notes if note),
-        advice=" ".join(filter(None, (diagnosis.explanation.advice, "" if fix else fix.warning))),
+        advice="\n".join(
+            filter(None, (_compose_note(entry), diagnosis.explanation.advice, "" if fix else fix.warning))
+        ),
     )
+
+
+def _compose_note(entry: WhyEntry) -> str:
+    return f"{command_line('dnet-tui why', entry.name)} shows the lines for its Compose file." if entry.compose else ""
 
 
 def _recovery(news: RecoveryNews, context: str) -> Notification:

@@ -15,6 +15,7 @@ from backends.util.wording import duration, listing, shortened
 
 Status = Literal["critical", "warning", "resolved"]
 #: The number of other affected objects that a message names.
+_MAX_ADVICE = 4
 _MAX_NAMES = 12
 
 
@@ -65,14 +66,14 @@ class Notification(Struct, frozen=True, kw_only=True):
             "Still failing" if is_resolved else "Also failing": listing(self.affected, _MAX_NAMES),
         }
         rest = {
-            "Advice": self.advice,
             "Flapping": flapping if self.quiet_for else "",
             "Began" if is_resolved else "Since": time.strftime("%Y-%m-%d %H:%M:%S %Z", time.localtime(self.since)),
         }
         fix = [f"Fix{self.fix_on and f' on {self.fix_on}'}: {self.fix}", *self.fix_notes] if self.fix else []
+        advice = [f"Advice: {shortened(text, width)}" for text in self.advice.splitlines()[:_MAX_ADVICE]]
         if fix and not with_fix:
             fix = ["Fix: too long for this message; dnet-tui why shows it."]
-        return [*_labelled(problem, width), *fix, *_labelled(rest, width)]
+        return [*_labelled(problem, width), *fix, *advice, *_labelled(rest, width)]
 
 
 def _labelled(facts: dict[str, str], width: int) -> list[str]:

@@ -44,11 +44,6 @@ _PATIENT = 5.0
 _MAX_OTHERS, _MAX_OUTPUT = 30, 3
 
 
-def _may_have_failed(entry: WhyEntry) -> bool:
-    """The list of containers does not tell a stop from an OOM kill, or from a start that failed."""
-    return entry.key.kind is Kind.CONTAINER and not entry.is_running
-
-
 class WhyPage(FactsPage):
     """The subject is the last object of ``location.scope``, or else the swarm.
 
@@ -182,14 +177,14 @@ class WhyPage(FactsPage):
             and time.time() - self._fixed_at < _WATCH
         ):
             entry, self._found = replace(entry, sentence="", is_problem=False), None
-        elif entry.examination or entry.check or ctx.replay or (entry.is_fine and not _may_have_failed(entry)):
+        elif entry.findings or entry.is_fine or entry.check or ctx.replay:
             self._found = None
         else:
             self._read_if_due(entry, task, ctx)
         if self._found is not None and (diagnosis := self._found.diagnosis) is not None:
             service = snapshot.services.get(entry.key.id)
             has_changed = service is not None and service.version != diagnosis.version
-            is_current = not has_changed and (not has_recovered or _may_have_failed(entry))
+            is_current = not has_changed and not has_recovered
             if not is_current:
                 explanation = replace(diagnosis.explanation, fix=NO_FIX, advice="")
                 diagnosis = replace(diagnosis, explanation=explanation, accept=NO_FIX)
@@ -197,11 +192,13 @@ class WhyPage(FactsPage):
         self._shown = entry
 
     def _with_examination(self, entry: WhyEntry, ctx: RenderContext) -> WhyEntry:
-        """Uses the last examination, unless the service has changed since."""
+        """Uses the last examination, unless the service or container has changed since."""
         examined, service = self._examined.get(entry.key), ctx.snapshot.services.get(entry.key.id)
-        if not entry.is_running or examined is None or examined.examination is None:
+        if not entry.is_fine or examined is None or examined.findings is None:
             return entry
-        is_outdated = service is not None and service.version != examined.examination.version
+        if service is None:
+            return examined if entry.status == examined.status else entry
+        is_outdated = not entry.is_running or service.version != examined.findings.version
         return entry if is_outdated else examined
 
     def _examine_if_due(self, running: Sequence[WhyEntry], ctx: RenderContext) -> None:

@@ -62,7 +62,8 @@ class WhySheet(Sheet):
 
     def examined_note(self, running: Sequence[WhyEntry]) -> None:
         if count := sum(entry.examination is not None for entry in running):
-            self.note(f"Examined {count} of {len(running)} that run: ports, log, peers, disks, memory and CPU.")
+            total = sum(entry.is_running or entry.examination is not None for entry in running)
+            self.note(f"Examined {count} of {total} that run: ports, log, peers, disks, memory and CPU.")
 
     def summary(self, entry: WhyEntry) -> None:
         self.gap()

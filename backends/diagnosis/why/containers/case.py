@@ -62,6 +62,12 @@ class ContainerCase(Case):
         run = self.answers.get(LastRunQuery(self.task.node_id, self.task.container_id, self.task.since or 0.0))
         return super().was_oom_killed or (isinstance(run, LastRun) and run.was_oom_killed)
 
+    def host_config(self, name: str) -> Spec:
+        """Of a container that has been read."""
+        id = next(id for id, spec in self.specs.items() if spec["Name"] == name)
+        inspected = self.answers.get(InspectQuery(self.task.node_id, Kind.CONTAINER, id))
+        return (inspected.get("HostConfig") if isinstance(inspected, dict) else None) or {}
+
     def about(self, other: Service) -> Case:
         if other.id not in self.specs:
             return Case(**{one.name: getattr(self, one.name) for one in fields(Case)}).about(other)
@@ -76,6 +82,8 @@ def container_case(
     blank = Task(id="")
     asker = Case(snapshot, Service(id=""), _health(blank), blank, now, answers)
     on_node = [one for one in snapshot.containers.values() if one.node_id == container.node_id and not one.task_id]
+    on_node = [_with_shared_networks(one, snapshot) for one in on_node]
+    container = next(one for one in on_node if one.id == container.id)
     networks = {one.network for one in container.networks} - {"bridge", "host", "none"}
     peers = (one for one in on_node if any(each.network in networks for each in one.networks))
     read = list(dict.fromkeys((container.id, *(one.id for one in peers))))[: _MAX_PEERS + 1]
@@ -94,11 +102,20 @@ def container_case(
         caches=Caches(),
     )
     task = tasks[container.id]
-    is_examined = task.is_up and container.health != "unhealthy"
+    is_examined = task.is_up and container.state == "running" and container.health != "unhealthy"
     service = services[container.id]
     return ContainerCase(
         presented, service, _health(task), task, now, answers, asker.asked, is_examined=is_examined, specs=specs
     )
+
+
+def _with_shared_networks(container: Container, snapshot: Snapshot) -> Container:
+    """A container in another one's network namespace is on that one's networks."""
+    mode, _, owner_id = container.network_mode.partition(":")
+    if mode != "container":
+        return container
+    owner = next((one for one in snapshot.containers.values() if owner_id in (one.id, one.name)), container)
+    return structs.replace(container, networks=owner.networks)
 
 
 def _node(snapshot: Snapshot, id: str) -> Node:

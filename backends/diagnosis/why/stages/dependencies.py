@@ -164,7 +164,8 @@ def _on_host_network(case: Case) -> bool:
 
 
 def _localhost(case: Case, to: FailedConnection) -> Explanation | None:
-    if _on_host_network(case) or any(one.target == to.port for one in case.service.ports):
+    is_sidecar = not case.in_swarm and str(nested(case.container, "HostConfig", "NetworkMode")).startswith("container:")
+    if _on_host_network(case) or is_sidecar or any(one.target == to.port for one in case.service.ports):
         return None
     if refusal(bindings(case, case.task) or {}, to.port, "127.0.0.1", "::1") is None:
         return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.model import Key, Kind
-from tests.unit.tui.actions.support import DB, WEB, on, services_table, swarm
+from tests.unit.tui.actions.support import DB, WEB, on, services_table
 from tui.actions.keys.footer import footer, footer_actions
 from tui.actions.keys.help import help_page
 from tui.actions.keys.help_rows import help_groups

@@ -98,7 +98,7 @@ def _not_allocated(case: Case, match: re.Match[str]) -> Explanation | None:
 def _heap_full(case: Case, match: re.Match[str]) -> Explanation:
     heap, limit = _heap(case), case.service.resources.limit_memory
     megabytes = max(2 * (heap or limit) // _MIB, 512)
-    if heap and 8 * heap <= limit < 2 * megabytes * _MIB:  # there is room within the limit
+    if heap and max(4 * heap, 512 * _MIB) <= limit < 2 * megabytes * _MIB:  # there is room within the limit
         megabytes = limit // 2 // _MIB
     more = ("--limit-memory", f"{2 * megabytes}m") if 0 < limit < 2 * megabytes * _MIB else ()
 

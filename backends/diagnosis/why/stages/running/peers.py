@@ -10,8 +10,10 @@ from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.stages.connections import FailedConnection, port_of
 from backends.diagnosis.why.stages.dependencies import explain_connections
+from backends.diagnosis.why.stages.listening import running_task
 from backends.diagnosis.why.stages.program.configs import supplied_files
 from backends.diagnosis.why.stages.running.result import CheckResult
+from backends.model import Service
 from backends.state.mentions import hosts, resolve_host
 from backends.util.wording import listing, with_port
 
@@ -33,9 +35,14 @@ def _peers(case: Case) -> dict[tuple[str, int], str]:
         text = re.sub(r"#.*", "", process.text_of(case, path))
         named |= {(host, int(port)): path for host, port in _ADDRESS.findall(text)}
 
+    def is_related(other: Service) -> bool:
+        """A stopped stranger of that name is more likely a coincidence, or an old setting."""
+        has_network = {one.target for one in other.networks} & {one.target for one in case.service.networks}
+        return bool(has_network or running_task(case, other) or (other.stack and other.stack == case.service.stack))
+
     def is_peer(host: str) -> bool:
         services = resolve_host(host, case.service, case.snapshot)
-        return bool(services) and case.service.id not in (one.id for one in services)
+        return any(map(is_related, services)) and case.service.id not in (one.id for one in services)
 
     return dict([(address, source) for address, source in named.items() if is_peer(address[0])][:_MAX_PEERS])
 

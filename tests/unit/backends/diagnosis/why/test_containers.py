@@ -9,8 +9,8 @@ from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.containers.case import container_case
 from backends.diagnosis.why.containers.fixes import in_own_terms
 from backends.diagnosis.why.queries import InspectQuery, LastRun, LastRunQuery, ListenersQuery, TimedLogQuery
-from backends.diagnosis.why.report import why_entries
-from backends.model import Attachment, Container, Kind, Network, RestartLoop, Snapshot
+from backends.diagnosis.why.report import running_entries, why_entries
+from backends.model import Attachment, Container, ContainerMount, Key, Kind, Network, RestartLoop, Snapshot
 from tests.unit.backends.diagnosis.why.cases import NOW, _Answers
 
 #: Ten and two seconds before ``NOW``.
@@ -85,7 +85,7 @@ def test_a_compose_container_gets_lines_for_its_file():
         "Error: connect ECONNREFUSED 127.0.0.1:6379", config=config, networks=ON_BACK, labels=member("api")
     )
     assert compose_change(entry) == {"services": {"api": {"environment": {"REDIS_HOST": "cache"}}}}
-    assert "docker compose up -d api" in entry.diagnosis.explanation.advice
+    assert "docker compose -p shop up -d api" in entry.diagnosis.explanation.advice
 
 
 def test_shared_memory_has_its_own_setting():
@@ -121,3 +121,53 @@ def test_a_running_container_is_examined():
     entry = explained(host=host, answers={ListenersQuery("", "c1"): {8000: ("::",)}}, labels=member("api"), **RUNNING)
     assert (entry.state, entry.diagnosis.explanation.cause) == ("degraded", "port-closed")
     assert [line[0] + line[-9:] for line in entry.compose if line[0] != " "] == ['-"8080:80"', '+080:8000"']
+
+
+def test_a_port_keeps_its_address():
+    host = {"PortBindings": {"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]}}
+    entry = explained(host=host, answers={ListenersQuery("", "c1"): {8000: ("::",)}}, **RUNNING)
+    assert "with --publish 127.0.0.1:8080:8000" in entry.diagnosis.explanation.advice
+
+
+def test_the_error_of_a_failed_start_is_masked():
+    line = "mysql -uroot -pHunter2fff"
+    error = {"Error": f'exec: "{line}": executable file not found in $PATH'}
+    entry = explained(inspected_state=error, config={"Cmd": [line]}, state="created")
+    assert entry.is_problem
+    assert "Hunter2" not in repr(entry)
+
+
+@pytest.mark.parametrize("mode", ["none", "container:c9"])
+def test_no_network_is_connected_against_the_network_mode(mode):
+    entry = explained("Error: getaddrinfo ENOTFOUND shop-cache-1", network_mode=mode, labels=member("api"))
+    assert not (entry.fix or entry.compose)
+
+
+def test_compose_keeps_the_present_networks():
+    networks = (Attachment(network="shop_default", network_id="other"),)
+    entry = explained("Error: getaddrinfo ENOTFOUND cache", networks=networks, labels=member("api"))
+    assert compose_change(entry) == {"services": {"api": {"networks": ["default", "back"]}}}
+
+
+def test_compose_names_a_volume_as_its_file_does():
+    mount = ContainerMount(type="volume", name="shop_data", destination="/data", read_only=True)
+    entry = explained("touch: /data/a: Read-only file system", mounts=(mount,), labels=member("api"))
+    assert compose_change(entry)["services"]["api"]["volumes"] == [
+        {"type": "volume", "source": "data", "target": "/data"}
+    ]
+
+
+def test_an_anonymous_volume_is_named_before_a_container_is_replaced():
+    mount = ContainerMount(type="volume", name="a" * 64, destination="/data")
+    assert f"-v {'a' * 64}:/data" in explained("Error: DB_URL is not set", mounts=(mount,)).diagnosis.explanation.advice
+
+
+def test_a_paused_container_is_not_examined():
+    host = {"PortBindings": {"80/tcp": [{"HostPort": "8080"}]}}
+    assert not explained(host=host, answers={ListenersQuery("", "c1"): {81: ("::",)}}, state="paused").is_problem
+
+
+def test_a_project_includes_its_stopped_containers():
+    killed = Container(id="c1", name="app", state="exited", exit_code=137, labels=member("api"))
+    entries = running_entries(Snapshot(containers={"c1": killed}), Key(Kind.PROJECT, "shop"), NOW)
+    assert [entry.name for entry in entries] == ["app"]
