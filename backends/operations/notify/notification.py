@@ -14,8 +14,9 @@ from backends.util.errors import BackendError
 from backends.util.wording import duration, listing, shortened
 
 Status = Literal["critical", "warning", "resolved"]
-#: The number of other affected objects that a message names.
+#: The lines of advice that a message has.
 _MAX_ADVICE = 4
+#: The number of other affected objects that a message names.
 _MAX_NAMES = 12
 
 

@@ -62,7 +62,7 @@ def _rejected(case: Case, lines: Sequence[str]) -> Explanation | None:
         for service in (case.service, *(each.service for each in servers))
         if (sources := [*passwords(service), *(f"the secret {name}" for name, _ in service.secrets)])
     )
-    return Explanation(Cause.LOGIN_REJECTED, message, evidence, advice=advice)
+    return Explanation(Cause.LOGIN_REJECTED, message, evidence, advice=advice, quote=case.quote(error[0].string))
 
 
 def _unknown_database(case: Case, lines: Sequence[str]) -> Explanation | None:

@@ -33,6 +33,8 @@ def _exited(case: Case) -> Explanation | None:
         return None
     found = resources.out_of_memory(case) or exits.signalled(case) or exits.split_script(case)
     found = found or explain_log(case, LOG_RULES)
+    if found is None or found.cause is ServiceCause.BAD_ARGUMENT:
+        found = settings.empty_in_command(case) or found
     if found and (found.confirmed or found.cause is not ServiceCause.DATA_DAMAGED):
         return found
     return disks.full_unsaid(case) or found or settings.empty_value(case) or exits.finished(case)

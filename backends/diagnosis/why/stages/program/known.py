@@ -249,6 +249,22 @@ _SETUP = (
         "httpchk",
     ),
     _KnownError(
+        r'"(server|upstream|map)" directive is not allowed here in /etc/nginx/nginx\.conf',
+        "nginx.conf has a server, upstream or map block outside its http block",
+        "If it is the file of a site, attach it at /etc/nginx/conf.d/default.conf. Or wrap it in http {}, and add"
+        " events {}.",
+    ),
+    _KnownError(
+        r'"(user|worker_processes|events|http)" directive is not allowed here in /etc/nginx/(conf\.d|sites-enabled)/',
+        "a complete nginx configuration is included as the file of a site",
+        "Attach it at /etc/nginx/nginx.conf, or keep only its server blocks.",
+    ),
+    _KnownError(
+        r"module not registered: \w+\.",
+        "this build of Caddy lacks a module that its configuration uses",
+        "Use an image that is built with the module, with xcaddy. If its name is misspelled, correct it.",
+    ),
+    _KnownError(
         "no resolver defined to resolve",
         "nginx has no resolver for a host name in a variable",
         "Add Docker's DNS server to its configuration: resolver 127.0.0.11;",
@@ -274,7 +290,7 @@ def _explained(cause: Cause, known: _KnownError, case: Case, match: re.Match[str
     if place is None:
         return Explanation(cause, known.message, advice=known.advice)
     fix, storing = editing(case, place.path) if place.path else (NO_FIX, "")
-    evidence = (f"{place} has {place.setting} {place.value}",) if place.value else ()
+    evidence = (f"{place} has {place.setting.rstrip(']')} {place.value}",) if place.value else ()
     return Explanation(cause, known.message, evidence, fix, joined_advice(known.advice, storing))
 
 

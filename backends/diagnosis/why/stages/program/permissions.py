@@ -89,10 +89,19 @@ def _obstacle(case: Case, path: str, ids: tuple[int | None, int], needed: int) -
 
 
 def _denied(case: Case, match: re.Match[str]) -> Explanation | None:
-    written = path_in(match)
+    written = path_in(match) or _socket_path(case, match)
     if not written and not re.search(r"(?i)\bfile|director|\bdir\b|readonly database|access rights", match.string):
         return None
     return _lacking_permission(case, written, 0 if match["owner"] else _READ_WRITE)
+
+
+def _socket_path(case: Case, match: re.Match[str]) -> str:
+    """Some servers name their socket only in the next message."""
+    if "socket" not in match.string.lower():
+        return ""
+    following = case.records[case.records.index(case.record_with(match.string)) + 1 :][:1]
+    named = (re.search(r"socket\b", record.head) for record in following)
+    return next((path_in(one) for one in named if one), "")
 
 
 def _not_written(case: Case, match: re.Match[str]) -> Explanation | None:

@@ -24,6 +24,9 @@ _UNSET = (
     r"|(must|need to|please) (be )?(set|specif|defin|provid)|not be empty|resolve placeholder|variable.* not found"
     r"|set(ting)? the \w+ env"
 )
+_LACKS_VALUE = r"""(?i)''|""|\bempty\b|(number of|missing|requires an|expected one) (argument|operand|value)"""
+#: Variables that a shell or Docker sets.
+_OF_SHELLS = ("HOME", "HOSTNAME", "PWD", "PPID", "RANDOM", "UID")
 
 
 def empty_variables(case: Case) -> list[str]:
@@ -45,6 +48,21 @@ def empty_value(case: Case) -> Explanation | None:
 def _dotenv_advice(case: Case) -> str:
     is_in_stack = case.in_swarm and case.service.stack
     return "docker stack deploy does not read .env: export the variable first." if is_in_stack else ""
+
+
+def empty_in_command(case: Case) -> Explanation | None:
+    """Suspects the variables that a shell expands to nothing, if the error is about a missing value."""
+    words, variables = process.command(case), process.environment(case)
+    script = words[at] if (at := process.script_index(words)) else ""
+    if not (case.config and case.task.failed and case.error and re.search(_LACKS_VALUE, case.error.text)):
+        return None
+    used = dict.fromkeys(plain or braced for plain, braced in re.findall(r"\$(?:([A-Z]\w+)|\{([A-Z]\w+)\})", script))
+    names = [name for name in used if not variables.get(name) and name not in _OF_SHELLS and f"{name}=" not in script]
+    if not names:
+        return None
+    message = f"its command uses {listing(names)}, which {'are' if names[1:] else 'is'} empty or not set"
+    quote = case.quote(case.error.summary)
+    return Explanation(Cause.VARIABLE_MISSING, message, (), _set_all(case, names), _dotenv_advice(case), quote=quote)
 
 
 def _set_all(case: Case, names: list[str]) -> Fix:

@@ -140,7 +140,7 @@ def test_the_error_of_a_failed_start_is_masked():
 @pytest.mark.parametrize("mode", ["none", "container:c9"])
 def test_no_network_is_connected_against_the_network_mode(mode):
     entry = explained("Error: getaddrinfo ENOTFOUND shop-cache-1", network_mode=mode, labels=member("api"))
-    assert not (entry.fix or entry.compose)
+    assert (bool(entry.fix), entry.compose) == (False, ())
 
 
 def test_compose_keeps_the_present_networks():
