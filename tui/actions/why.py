@@ -35,6 +35,7 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
 
 def _why(kind: Kind, help: str, *, is_new: bool = False) -> ActionSpec:
     handler = GoToFound(_locate)
+    has_verb = kind not in (Kind.CONTAINER, Kind.PROJECT, Kind.VOLUME)  # by name, these would hide a node or stack
     return ActionSpec(
         id=f"why.{kind.value}",
         title="why",
@@ -43,9 +44,8 @@ def _why(kind: Kind, help: str, *, is_new: bool = False) -> ActionSpec:
         low_priority=is_new,
         kinds=frozenset({kind}),
         views=LIST_IDS | {"describe"},
-        # By name, a volume would hide a node or stack. Its service can be named instead.
-        verb="" if kind is Kind.VOLUME else "why",
-        arguments="" if kind is Kind.VOLUME else "[NAME]",
+        verb="why" if has_verb else "",
+        arguments="[NAME]" if has_verb else "",
         footer=1 if kind in (Kind.SERVICE, Kind.TASK) else 4,
         when=handler.applies,
         run=handler,
