@@ -253,6 +253,7 @@ class WhyPage(FactsPage):
                 "fix", "applied" if entry.is_fine else (f"{sym('changing')} applied; watching the result", "chg")
             )
             sheet.compose(applied)
+            sheet.examination(entry)
         elif (
             entry.is_problem and entry.diagnosis is None and self._found is None and not entry.check and not ctx.replay
         ):

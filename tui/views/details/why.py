@@ -126,9 +126,7 @@ class WhySheet(Sheet):
         self.fact("status", entry.status if entry.sentence not in ("", entry.status) else "")
         if entry.error not in entry.status:
             self.fact("error", (f"on {diagnosis.node}: " if diagnosis and diagnosis.node else "", "muted"), entry.error)
-        if examination := entry.examination:
-            self.facts("noticed", examination.doubts)
-            self.facts("checked", () if is_brief else examination.checked)
+        self.examination(entry, is_brief=is_brief)
         if diagnosis is not None:
             log = diagnosis.log[-_LOG_LINES:]
             if is_brief:  # an error that is not among the last lines stands above a gap
@@ -139,6 +137,11 @@ class WhySheet(Sheet):
         if not is_brief and entry.is_problem:
             self._verdicts(entry)
         self.facts("unchecked", entry.findings.unchecked if entry.findings else ())
+
+    def examination(self, entry: WhyEntry, *, is_brief: bool = False) -> None:
+        if found := entry.examination:
+            self.facts("noticed", found.doubts)
+            self.facts("checked", () if is_brief else found.checked)
 
     def past_errors(self, entry: WhyEntry) -> None:
         """Adds what the snapshot holds, for a service that has recovered or is replayed."""

@@ -76,6 +76,8 @@ def check_cpu(case: Case) -> CheckResult:
     throttled = f"its CPU limit of {cpus:g} has throttled it in {share:.0%} of the time in which it was busy"
     if share < HEAVY_THROTTLING:
         return CheckResult(throttled)
+    if usage.periods < _MIN_PERIODS and not usage.is_throttled_now:
+        return CheckResult(f"its CPU limit of {cpus:g} does not throttle it now")
     if share < _SEVERE_THROTTLING or usage.periods < _MIN_PERIODS or not usage.is_throttled_now:
         return CheckResult(doubts=(throttled,))
     higher = _higher_limit(case, cpus)
