@@ -151,22 +151,22 @@ async def test_plan_does_not_wait_for_a_login_prompt(monkeypatch) -> None:
 
 
 async def test_a_running_service_is_examined_only_when_asked(monkeypatch) -> None:
-    check = Mock(return_value=CheckResult("its door is open"))
+    check = Mock(return_value=CheckResult("its port is open"))
     monkeypatch.setattr("backends.diagnosis.why.stages.running.CHECKS", (check,))
     async with stage() as s:
         await s.line("services")
         await s.see("mysql")
         assert not check.called
         await s.line("why mysql")
-        await s.see("its door is open")
+        await s.see("its port is open")
 
 
 async def test_a_stack_shows_its_running_service_that_does_not_work(monkeypatch) -> None:
-    problem = Explanation(ServiceCause.PORT_CLOSED, "its door is shut", advice="Open the door.", confirmed=True)
+    problem = Explanation(ServiceCause.PORT_CLOSED, "its port is shut", advice="Open the port.", confirmed=True)
     checks = (lambda case: CheckResult(problem=problem if case.service.name == "shop_api" else None),)
     monkeypatch.setattr("backends.diagnosis.why.stages.running.CHECKS", checks)
     async with stage() as s:
         await s.line("why shop")
-        await s.see("its door is shut")
+        await s.see("its port is shut")
         await s.line("why shop_api")
-        await s.see("Open the door.")
+        await s.see("Open the port.")

@@ -71,9 +71,9 @@ async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
         entries = await _with_containers(cluster, key, entries, kinds, limit, reads_data=not has_data)
     elif key.kind in (Kind.STACK, Kind.PROJECT):
         members = running_entries(snapshot, key, cluster.clock())
-        found = await diagnosed(cluster, [*entries, *members[:MAX_EXAMINED]], limit, reads_data=not has_data)
-        members[:MAX_EXAMINED] = found[len(entries) :]
-        entries = worst_first(found[: len(entries)] + [each for each in members if each.is_problem])
+        results = await diagnosed(cluster, [*entries, *members[:MAX_EXAMINED]], limit, reads_data=not has_data)
+        members[:MAX_EXAMINED] = results[len(entries) :]
+        entries = worst_first(results[: len(entries)] + [each for each in members if each.is_problem])
     else:
         entries = await diagnosed(cluster, entries, limit, reads_data=not has_data)
     if args.json:
@@ -114,18 +114,15 @@ async def _with_containers(
     *,
     reads_data: bool,
 ) -> list[WhyEntry]:
-    """Diagnoses the entries, and meanwhile adds what the lists of containers show."""
+    """Diagnoses the entries, and then adds what the lists of containers show."""
 
     def is_late(entry: WhyEntry) -> bool:
         return bool(entry.check) or entry.key.kind is Kind.CONTAINER
 
-    async def late() -> list[WhyEntry]:
-        await _read_containers(cluster, kinds, limit or CONNECT_LIMIT)
-        return await diagnosed(cluster, [*filter(is_late, why_entries(cluster.snapshot, key, cluster.clock()))], limit)
-
     early = diagnosed(cluster, [each for each in entries if not is_late(each)], limit, reads_data=reads_data)
-    found = [each for part in await asyncio.gather(early, late()) for each in part]
-    return [each for each in found if each.key == key] + worst_first([each for each in found if each.key != key])
+    results, _ = await asyncio.gather(early, _read_containers(cluster, kinds, limit or CONNECT_LIMIT))
+    results += await diagnosed(cluster, [*filter(is_late, why_entries(cluster.snapshot, key, cluster.clock()))], limit)
+    return [each for each in results if each.key == key] + worst_first([each for each in results if each.key != key])
 
 
 async def _read_containers(cluster: Cluster, kinds: frozenset[Kind], limit: float) -> None:

@@ -139,9 +139,9 @@ class WhySheet(Sheet):
         self.facts("unchecked", entry.findings.unchecked if entry.findings else ())
 
     def examination(self, entry: WhyEntry, *, is_brief: bool = False) -> None:
-        if found := entry.examination:
-            self.facts("noticed", found.doubts)
-            self.facts("checked", () if is_brief else found.checked)
+        if examination := entry.examination:
+            self.facts("noticed", examination.doubts)
+            self.facts("checked", () if is_brief else examination.checked)
 
     def past_errors(self, entry: WhyEntry) -> None:
         """Adds what the snapshot holds, for a service that has recovered or is replayed."""

@@ -176,9 +176,12 @@ def _spec(container: Container, inspected: Spec, image: Spec) -> Spec:
             "Resources": {"Limits": {name: value for name, value in limits.items() if value}},
             "RestartPolicy": {"Condition": "any" if policy in ("always", "unless-stopped") else "none"},
             "Networks": [
-                {"Target": one.network_id or one.network, "Aliases": [*one.aliases, service_of(container)]}
-                for one in container.networks
-                if one.network not in ("bridge", "none")  # the default bridge resolves no names
+                {
+                    "Target": attached.network_id or attached.network,
+                    "Aliases": [*attached.aliases, service_of(container)],
+                }
+                for attached in container.networks
+                if attached.network not in ("bridge", "none")  # the default bridge resolves no names
             ],
         },
     }

@@ -12,7 +12,7 @@ from backends.model.spec import Spec
 from backends.util.wording import bracketed
 
 
-class Setting(NamedTuple):
+class ContainerSetting(NamedTuple):
     run_flag: str
     compose_key: str
     """Ends with ``-`` for a list."""
@@ -22,47 +22,47 @@ class Setting(NamedTuple):
 
 #: By the flag of ``docker service update``. With ``-rm`` in the place of ``-add``, a flag removes its value.
 _SETTINGS = {
-    "limit-memory": Setting("--memory", "mem_limit", True),
-    "limit-cpu": Setting("--cpus", "cpus", True),
-    "limit-pids": Setting("--pids-limit", "pids_limit", True),
-    "restart-condition": Setting("--restart", "restart", True),
-    "network-add": Setting("--network", "networks-"),
-    "env-add": Setting("--env", "environment"),
-    "publish-add": Setting("--publish", "ports-"),
-    "mount-add": Setting("--mount", "volumes-"),
-    "label-add": Setting("--label", "labels"),
-    "cap-add": Setting("--cap-add", "cap_add-"),
-    "group-add": Setting("--group-add", "group_add-"),
-    "host-add": Setting("--add-host", "extra_hosts-"),
-    "dns-add": Setting("--dns", "dns-"),
-    "sysctl-add": Setting("--sysctl", "sysctls-"),
-    "ulimit-add": Setting("--ulimit", "ulimits"),
-    "shm-size": Setting("--shm-size", "shm_size"),
-    "args": Setting("the command", "command"),
-    "image": Setting("the image", "image"),
-    "entrypoint": Setting("--entrypoint", "entrypoint"),
-    "user": Setting("--user", "user"),
-    "workdir": Setting("--workdir", "working_dir"),
-    "hostname": Setting("--hostname", "hostname"),
-    "tty": Setting("--tty", "tty"),
-    "read-only": Setting("--read-only", "read_only"),
-    "health-cmd": Setting("--health-cmd", "healthcheck.test"),
-    "health-timeout": Setting("--health-timeout", "healthcheck.timeout"),
-    "health-interval": Setting("--health-interval", "healthcheck.interval"),
-    "health-start-period": Setting("--health-start-period", "healthcheck.start_period"),
-    "no-healthcheck": Setting("--no-healthcheck", "healthcheck.disable"),
+    "limit-memory": ContainerSetting("--memory", "mem_limit", True),
+    "limit-cpu": ContainerSetting("--cpus", "cpus", True),
+    "limit-pids": ContainerSetting("--pids-limit", "pids_limit", True),
+    "restart-condition": ContainerSetting("--restart", "restart", True),
+    "network-add": ContainerSetting("--network", "networks-"),
+    "env-add": ContainerSetting("--env", "environment"),
+    "publish-add": ContainerSetting("--publish", "ports-"),
+    "mount-add": ContainerSetting("--mount", "volumes-"),
+    "label-add": ContainerSetting("--label", "labels"),
+    "cap-add": ContainerSetting("--cap-add", "cap_add-"),
+    "group-add": ContainerSetting("--group-add", "group_add-"),
+    "host-add": ContainerSetting("--add-host", "extra_hosts-"),
+    "dns-add": ContainerSetting("--dns", "dns-"),
+    "sysctl-add": ContainerSetting("--sysctl", "sysctls-"),
+    "ulimit-add": ContainerSetting("--ulimit", "ulimits"),
+    "shm-size": ContainerSetting("--shm-size", "shm_size"),
+    "args": ContainerSetting("the command", "command"),
+    "image": ContainerSetting("the image", "image"),
+    "entrypoint": ContainerSetting("--entrypoint", "entrypoint"),
+    "user": ContainerSetting("--user", "user"),
+    "workdir": ContainerSetting("--workdir", "working_dir"),
+    "hostname": ContainerSetting("--hostname", "hostname"),
+    "tty": ContainerSetting("--tty", "tty"),
+    "read-only": ContainerSetting("--read-only", "read_only"),
+    "health-cmd": ContainerSetting("--health-cmd", "healthcheck.test"),
+    "health-timeout": ContainerSetting("--health-timeout", "healthcheck.timeout"),
+    "health-interval": ContainerSetting("--health-interval", "healthcheck.interval"),
+    "health-start-period": ContainerSetting("--health-start-period", "healthcheck.start_period"),
+    "no-healthcheck": ContainerSetting("--no-healthcheck", "healthcheck.disable"),
 }
 #: Flags that only steer a rollout.
 _OF_ROLLOUTS = ("detach", "update-failure-action", "force")
 
 
-class Change(NamedTuple):
+class ContainerChange(NamedTuple):
     flag: str
     value: str
     is_removal: bool = False
 
     @property
-    def setting(self) -> Setting:
+    def setting(self) -> ContainerSetting:
         return _SETTINGS[self.flag]
 
     @property
@@ -76,7 +76,7 @@ class Change(NamedTuple):
         return dict(field.partition("=")[::2] for field in read_record(self.value)) if is_record else {}
 
 
-def changes_of(request: ServiceUpdate, container: Container, host_config: Spec) -> list[Change] | None:
+def changes_of(request: ServiceUpdate, container: Container, host_config: Spec) -> list[ContainerChange] | None:
     """``None`` if the container cannot take one of them."""
     changes = []
     for flag, values in request.options.items:
@@ -86,7 +86,7 @@ def changes_of(request: ServiceUpdate, container: Container, host_config: Spec) 
         if added not in _SETTINGS or (added == "network-add" and not can_join_networks(container)):
             return None
         for value in values:
-            changes += _for_container(Change(added, value, added != flag), host_config)
+            changes += _for_container(ContainerChange(added, value, added != flag), host_config)
     return changes
 
 
@@ -94,10 +94,10 @@ def can_join_networks(container: Container) -> bool:
     return container.network_mode.partition(":")[0] not in ("container", "host", "none")
 
 
-def _for_container(change: Change, host_config: Spec) -> list[Change]:
+def _for_container(change: ContainerChange, host_config: Spec) -> list[ContainerChange]:
     """Adds what a service lacks: a size for /dev/shm, and the addresses on which a port is published."""
     if change.fields.get("target") == "/dev/shm" and "tmpfs-size" in change.fields:
-        return [Change("shm-size", show_size(parse_size(change.fields["tmpfs-size"])))]
+        return [ContainerChange("shm-size", show_size(parse_size(change.fields["tmpfs-size"])))]
     if change.flag != "publish-add":
         return [change]
     published, has_published, target = change.value.rpartition(":")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 
-from backends.diagnosis.why.containers.changes import Change
+from backends.diagnosis.why.containers.changes import ContainerChange
 from backends.model import Container
 from backends.state.projects import service_of
 from backends.util import quoting
@@ -24,7 +24,7 @@ def up_command(container: Container) -> str:
     return quoting.join((*words, "up", "-d", service_of(container)))
 
 
-def file_lines(changes: list[Change], container: Container) -> Iterator[str]:
+def file_lines(changes: list[ContainerChange], container: Container) -> Iterator[str]:
     """Yields lines like those of ``compose_lines``."""
     if not container.project or not changes:
         return
@@ -36,7 +36,7 @@ def file_lines(changes: list[Change], container: Container) -> Iterator[str]:
             yield from ("  networks:", f"+   {name}: {{external: true}}")
 
 
-def _setting_lines(change: Change, container: Container) -> Iterator[str]:
+def _setting_lines(change: ContainerChange, container: Container) -> Iterator[str]:
     key, sign = change.setting.compose_key, "-" if change.is_removal else "+"
     parent, _, child = key.rpartition(".")
     if change.flag in ("env-add", "label-add"):
@@ -60,7 +60,7 @@ def _declared_name(name: str, container: Container) -> str:
     return name.removeprefix(f"{container.project}_")
 
 
-def _value(change: Change, container: Container) -> str:
+def _value(change: ContainerChange, container: Container) -> str:
     if change.flag == "mount-add" and (fields := change.fields):
         mount: dict[str, object] = {name: fields[name] for name in ("type", "source", "target") if name in fields}
         mount |= {"source": _declared_name(fields["source"], container)} if "source" in fields else {}

@@ -16,7 +16,7 @@ from backends.change.service.requests import ServiceScale, ServiceUpdate
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep, FixTarget
 from backends.diagnosis.why.case import NON_ZERO_EXIT
 from backends.diagnosis.why.containers.case import ContainerCase
-from backends.diagnosis.why.containers.changes import Change, can_join_networks, changes_of
+from backends.diagnosis.why.containers.changes import ContainerChange, can_join_networks, changes_of
 from backends.diagnosis.why.containers.compose_file import file_lines, up_command
 from backends.diagnosis.why.diagnosis import Diagnosis
 from backends.model import Container
@@ -68,7 +68,7 @@ def _scaled(request: object) -> str:
     return request.replicas[0][0] if isinstance(request, ServiceScale) else ""
 
 
-def _live_steps(changes: list[Change], container: Container, case: ContainerCase) -> Iterator[FixStep]:
+def _live_steps(changes: list[ContainerChange], container: Container, case: ContainerCase) -> Iterator[FixStep]:
     """Without changes, the fix was to replace the task."""
     host_config = case.host_config(container.name)
     if not changes:
@@ -86,7 +86,7 @@ def _live_steps(changes: list[Change], container: Container, case: ContainerCase
         yield from Fix.of(FixEffect.DOCKER, "docker update", *flags, container.name).steps
 
 
-def _recreating(changes: list[Change], container: Container) -> str:
+def _recreating(changes: list[ContainerChange], container: Container) -> str:
     if container.project:
         return f"Change the Compose file, and then run: {up_command(container)}"
     anonymous = (one for one in container.mounts if re.fullmatch("[0-9a-f]{64}", one.name))
@@ -96,7 +96,7 @@ def _recreating(changes: list[Change], container: Container) -> str:
     return recreating + (kept and f"\nThe new container gets the data in its anonymous volumes only with: {kept}")
 
 
-def _run_flag(change: Change) -> str:
+def _run_flag(change: ContainerChange) -> str:
     flag = change.setting.run_flag
     if change.flag == "args":
         return f"with the command: {change.value}"

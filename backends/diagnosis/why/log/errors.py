@@ -9,7 +9,7 @@ from statistics import median
 from typing import NamedTuple
 
 from backends.diagnosis.why.diagnosis import GAP
-from backends.diagnosis.why.log.records import Level, LogRecord, is_filler, records, source_lines
+from backends.diagnosis.why.log.records import LogLevel, LogRecord, is_filler, records, source_lines
 
 #: What a program logs because it is ending, whatever the reason.
 _SHUTDOWN = re.compile(
@@ -87,7 +87,7 @@ def may_be_clients_fault(record: LogRecord) -> bool:
     return bool(_MAYBE_CLIENTS_FAULT.search(record.summary)) and "upstream" not in record.summary
 
 
-def is_error(record: LogRecord, least: Level = Level.ERROR) -> bool:
+def is_error(record: LogRecord, least: LogLevel = LogLevel.ERROR) -> bool:
     return record.level >= least and not is_shutdown_noise(record) and not is_clients_fault(record)
 
 
@@ -96,7 +96,7 @@ def last_records(log: Sequence[LogRecord]) -> list[LogRecord]:
     ending: dict[str, LogRecord] = {}
     has_error = False
     for record in log[: -_MAX_RECORDS - 1 : -1]:
-        is_progress = record.level < Level.COMPLAINT and _READY.search(record.head) and not is_shutdown_noise(record)
+        is_progress = record.level < LogLevel.COMPLAINT and _READY.search(record.head) and not is_shutdown_noise(record)
         if is_progress if has_error else len(ending) >= _LAST_RECORDS:
             break
         ending.setdefault(record.template, record)
@@ -110,16 +110,16 @@ def final_errors(log: Sequence[LogRecord], usual: Collection[str] = ()) -> list[
     That is the first error, since the later ones follow from it. But an uncaught exception or a fatal error is itself
     the reason for the end, so then only the errors just before it may say more.
     """
-    ending = [record for record in last_records(log) if record.level is not Level.WARNING]
+    ending = [record for record in last_records(log) if record.level is not LogLevel.WARNING]
     ending = [record for record in ending if not is_shutdown_noise(record)]
-    newest_first = [record for record in ending if is_error(record, Level.COMPLAINT)]
+    newest_first = [record for record in ending if is_error(record, LogLevel.COMPLAINT)]
     newest_first = [record for record in newest_first if record.template not in usual] or newest_first
     if not newest_first:
         return []
     last = next(filter(is_error, newest_first), newest_first[0])
     if last.has_trace:
         leading = [last]
-    elif last.level is Level.ERROR:
+    elif last.level is LogLevel.ERROR:
         leading = list(filter(is_error, newest_first))
     else:
         leading = list(takewhile(newest_first.__contains__, ending[ending.index(last) :]))
@@ -133,7 +133,7 @@ def _is_survived(record: LogRecord) -> bool:
 
 
 def first_error(log: Sequence[LogRecord], usual: Collection[str] = ()) -> LogRecord | None:
-    """Returns the record that says best why a run ended: an error or, without any, the last words."""
+    """Returns the record that says best why a run ended: an error or, without any, the last message."""
     errors = final_errors(log, usual)
     said = (record for record in reversed(log) if not is_shutdown_noise(record))
     return errors[0] if errors else next(said, log[-1] if log else None)
@@ -197,10 +197,10 @@ def repetitions(log: Sequence[LogRecord], now: float) -> Iterator[Repetition]:
     """Groups the recent warnings and errors by template, in the order in which they last occurred."""
     positions: dict[str, list[int]] = {}
     for at, record in enumerate(log):
-        is_notable = record.complains or record.level is Level.WARNING
+        is_notable = record.complains or record.level is LogLevel.WARNING
         if is_notable and record.time is not None and now - record.time <= _RECENT:
             positions.setdefault(record.template, []).append(at)
-    calm = {at: record.head for at, record in enumerate(log) if record.level < Level.COMPLAINT}
+    calm = {at: record.head for at, record in enumerate(log) if record.level < LogLevel.COMPLAINT}
     calm = {at: text for at, text in calm.items() if not _NEGATED.search(text)}
     recoveries = [at for at, text in calm.items() if _RECOVERED.search(text) and not log[at].status]
     successes = [at for at, text in calm.items() if (log[at].status < 400 if log[at].status else _SUCCESS.search(text))]

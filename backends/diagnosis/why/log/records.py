@@ -15,7 +15,7 @@ from backends.util.log_fields import plain_level, structured, without_timestamp
 MAX_LINE = 1000
 
 
-class Level(IntEnum):
+class LogLevel(IntEnum):
     INFO = 0
     WARNING = 1
     NONE = 2
@@ -28,10 +28,10 @@ class Level(IntEnum):
 
 #: By the first three letters of a level's name.
 _LEVELS = {
-    **dict.fromkeys(("TRA", "DEB", "INF", "NOT"), Level.INFO),
-    "WAR": Level.WARNING,
-    **dict.fromkeys(("ERR", "SEV", "CRI", "ALE"), Level.ERROR),
-    **dict.fromkeys(("EME", "FAT", "PAN"), Level.FATAL),
+    **dict.fromkeys(("TRA", "DEB", "INF", "NOT"), LogLevel.INFO),
+    "WAR": LogLevel.WARNING,
+    **dict.fromkeys(("ERR", "SEV", "CRI", "ALE"), LogLevel.ERROR),
+    **dict.fromkeys(("EME", "FAT", "PAN"), LogLevel.FATAL),
 }
 _FATAL = re.compile(r"(?i)\b(fatal|emerg|panic)\b")
 _ERROR = re.compile(r"(?i)\b(fatal|emerg|panic|crit(ical)?)\b|(error|exception)\b")
@@ -74,7 +74,7 @@ _IDLE_FIELD = re.compile(r"caller|source|logger|component|pid|hostname|v|(?:err|
 class LogRecord:
     head: str
     """Its first line. A structured one is written out as text."""
-    level: Level
+    level: LogLevel
     exceptions: tuple[str, ...] = ()
     """From the outermost to the innermost cause."""
     details: tuple[str, ...] = ()
@@ -104,8 +104,8 @@ class LogRecord:
     @property
     def complains(self) -> bool:
         """Whether it reports a failure, if only as a warning."""
-        is_warning = self.level is Level.WARNING and (_COMPLAINT.search(self.head) or _ERROR.search(self.head))
-        return self.level > Level.NONE or self.status >= 500 or bool(is_warning)
+        is_warning = self.level is LogLevel.WARNING and (_COMPLAINT.search(self.head) or _ERROR.search(self.head))
+        return self.level > LogLevel.NONE or self.status >= 500 or bool(is_warning)
 
     @cached_property
     def text(self) -> str:
@@ -150,24 +150,24 @@ def _message(line: str) -> str:
     return _DECORATION.sub("", rest, count=1).strip() or line
 
 
-def _level(line: str) -> Level:
+def _level(line: str) -> LogLevel:
     word, end = plain_level(line)
     if word and not (word in ("Alert", "Trace", "Critical", "Severe") and _is_sentence(line, word, end)):
-        return Level.FATAL if _FATAL.match(line, end + 1) else _LEVELS[word[:3].upper()]
+        return LogLevel.FATAL if _FATAL.match(line, end + 1) else _LEVELS[word[:3].upper()]
     if _REQUEST.search(line):
-        return Level.INFO
+        return LogLevel.INFO
     error, harmless = _ERROR.search(line), _HARMLESS.search(line)
     if harmless and not (error and error.start() < harmless.start()):
-        return Level.WARNING if _WARNING.search(line) else Level.INFO
+        return LogLevel.WARNING if _WARNING.search(line) else LogLevel.INFO
     if error:
-        return Level.FATAL if _FATAL.search(line) else Level.ERROR
-    return Level.COMPLAINT if _COMPLAINT.search(line) else Level.NONE
+        return LogLevel.FATAL if _FATAL.search(line) else LogLevel.ERROR
+    return LogLevel.COMPLAINT if _COMPLAINT.search(line) else LogLevel.NONE
 
 
-class _Reader:
+class _RecordBuilder:
     """Collects the lines of one record."""
 
-    def __init__(self, head: str, time: float | None, level: Level | None = None) -> None:
+    def __init__(self, head: str, time: float | None, level: LogLevel | None = None) -> None:
         self._head, self._time = head, time
         self._level = _level(head) if level is None else level
         self._exceptions: list[str] = []
@@ -175,7 +175,7 @@ class _Reader:
         self._hint, self._kind = "", ""
         self._in_traceback = self._has_trace = False
         if head.startswith("Traceback ("):
-            self._head, self._level = "", Level.ERROR
+            self._head, self._level = "", LogLevel.ERROR
             self._in_traceback = self._has_trace = True
         elif exception := _EXCEPTION.match(head):
             self._exceptions.append(exception["text"].rstrip(": "))
@@ -199,7 +199,7 @@ class _Reader:
             self._add_follow_up(line[follow_up.end() :])
             return True
         exception, is_indented = _EXCEPTION.match(line), line[0].isspace()
-        is_announced = self._level >= Level.WARNING and self._level is not Level.NONE and not self._exceptions
+        is_announced = self._level >= LogLevel.WARNING and self._level is not LogLevel.NONE and not self._exceptions
         if exception and (exception["inner"] or is_indented or (is_announced and "." in exception["text"].split()[0])):
             self._exceptions.append(exception["text"].rstrip(": "))
         elif is_indented or line.startswith("[signal ") or self._continues_config_error(line):
@@ -220,7 +220,7 @@ class _Reader:
         return True
 
     def _takes_traceback(self) -> bool:
-        is_announced = self._level in (Level.WARNING, Level.ERROR, Level.FATAL) and not self._exceptions
+        is_announced = self._level in (LogLevel.WARNING, LogLevel.ERROR, LogLevel.FATAL) and not self._exceptions
         self._in_traceback = is_announced or self._kind == "chain"
         self._has_trace |= self._in_traceback
         self._kind = ""
@@ -250,7 +250,7 @@ class _Reader:
         return LogRecord(head, self._level, exceptions, details, self._hint, self._has_trace, has_statement, self._time)
 
 
-def _structured_reader(line: str, time: float | None) -> _Reader | None:
+def _structured_builder(line: str, time: float | None) -> _RecordBuilder | None:
     if (parsed := structured(line)) is None:
         return None
     errors = [value for name, value in parsed.fields if _ERROR_FIELD.fullmatch(name)]
@@ -263,12 +263,12 @@ def _structured_reader(line: str, time: float | None) -> _Reader | None:
     first, *more = ": ".join(filter(None, dict.fromkeys((parsed.message, *errors)))).splitlines() or [""]
     head = shortened(f"{first}{''.join(others)}".strip()) or shortened(line)
     level = _LEVELS.get(parsed.level[:3]) if parsed.level else _level(line[:MAX_LINE])
-    reader = _Reader(head, time, level)
+    builder = _RecordBuilder(head, time, level)
     causes = (text for stack in stacks for text in stack.splitlines() if not errors or "Caused by" in text)
     for text in (*(f" {text}" for text in more), *causes):
         if short := shortened(text):
-            reader.takes(short)
-    return reader
+            builder.takes(short)
+    return builder
 
 
 def is_filler(line: str) -> bool:
@@ -286,14 +286,14 @@ def source_lines(lines: Sequence[str]) -> Iterator[int]:
 
 def records(lines: Sequence[str], times: Sequence[float | None] = ()) -> tuple[LogRecord, ...]:
     """``times`` has one entry for each line, or none."""
-    readers: list[_Reader] = []
+    builders: list[_RecordBuilder] = []
     source = set(source_lines(lines))
     for at, line in enumerate(lines):
         time, text = times[at] if times else None, shortened(line)
         if at in source or not text:
             continue
-        if reader := _structured_reader(line, time):
-            readers.append(reader)
-        elif not (readers and readers[-1].takes(text)) and re.search(r"\w", text) and not _FRAME.match(text):
-            readers.append(_Reader(text, time))
-    return tuple(reader.record() for reader in readers)
+        if builder := _structured_builder(line, time):
+            builders.append(builder)
+        elif not (builders and builders[-1].takes(text)) and re.search(r"\w", text) and not _FRAME.match(text):
+            builders.append(_RecordBuilder(text, time))
+    return tuple(builder.record() for builder in builders)

@@ -31,13 +31,13 @@ def _exited(case: Case) -> Explanation | None:
     has_failed = task.state == "failed" and "non-zero exit" in task.error and task.exit_code not in (126, 127)
     if not (has_failed or task.state == "complete") or case.is_unhealthy:
         return None
-    found = resources.out_of_memory(case) or exits.signalled(case) or exits.split_script(case)
-    found = found or explain_log(case, LOG_RULES)
-    if found is None or found.cause is ServiceCause.BAD_ARGUMENT:
-        found = settings.empty_in_command(case) or found
-    if found and (found.confirmed or found.cause is not ServiceCause.DATA_DAMAGED):
-        return found
-    return disks.full_unsaid(case) or found or settings.empty_value(case) or exits.finished(case)
+    explanation = resources.out_of_memory(case) or exits.signalled(case) or exits.split_script(case)
+    explanation = explanation or explain_log(case, LOG_RULES)
+    if explanation is None or explanation.cause is ServiceCause.BAD_ARGUMENT:
+        explanation = settings.empty_in_command(case) or explanation
+    if explanation and (explanation.confirmed or explanation.cause is not ServiceCause.DATA_DAMAGED):
+        return explanation
+    return disks.full_unsaid(case) or explanation or settings.empty_value(case) or exits.finished(case)
 
 
 RULES: tuple[CauseRule, ...] = (_exited,)

@@ -14,7 +14,7 @@ from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation, joined_advice
 from backends.diagnosis.why.log.errors import is_error
-from backends.diagnosis.why.log.records import Level, LogRecord
+from backends.diagnosis.why.log.records import LogLevel, LogRecord
 from backends.model.spec import mapping
 from backends.util.quoting import command_line
 
@@ -36,7 +36,7 @@ _SETTING = re.compile(
 _ABSENT = r"(?i)must be (set|specified|defined|provided)|not (set|defined|specified)|is (required|missing)"
 
 
-class Place(NamedTuple):
+class SettingPlace(NamedTuple):
     """Where something is set: in a file, or else in the command or a variable."""
 
     name: str
@@ -67,18 +67,18 @@ def file_name(case: Case, path: str) -> str:
     return path
 
 
-def places_of(case: Case, name: str) -> Iterator[Place]:
+def places_of(case: Case, name: str) -> Iterator[SettingPlace]:
     """Yields where ``name``, a pattern without groups, is set, in the order in which settings override each other."""
     setting = rf"(?i)(?<![\w.])({name})(?![\w.-])(?:[ \t]*[=: ][ \t]*['\"]?([^\s'\";#]*))?"
     if match := re.search(setting, " ".join(process.command(case)[1:])):
-        yield Place("its command", "", 0, *match.groups(""))
+        yield SettingPlace("its command", "", 0, *match.groups(""))
     for variable, value in mapping(case.service.env).items():
         if match := re.search(setting, f"{variable}={value}"):
-            yield Place(f"the variable {variable}", "", 0, *match.groups(""))
+            yield SettingPlace(f"the variable {variable}", "", 0, *match.groups(""))
     for path in supplied_files(case):
         for number, line in reversed(list(enumerate(process.text_of(case, path).splitlines(), 1))):
             if not line.lstrip().startswith(("#", ";", "//")) and (match := re.search(setting, line)):
-                yield Place(file_name(case, path), path, number, *match.groups(""))
+                yield SettingPlace(file_name(case, path), path, number, *match.groups(""))
 
 
 def editing(case: Case, path: str) -> tuple[Fix, str]:
@@ -110,8 +110,8 @@ def named_by_error(case: Case, match: re.Match[str]) -> Explanation | None:
     record = case.record_with(match.string)
     if case.is_examined or not case.task.failed or record is not case.error or re.search(_ELSEWHERE, record.text):
         return None
-    complains = is_error(record, Level.COMPLAINT)
-    following = (one for one in case.records[case.records.index(record) :][:3] if one.level >= Level.NONE)
+    complains = is_error(record, LogLevel.COMPLAINT)
+    following = (one for one in case.records[case.records.index(record) :][:3] if one.level >= LogLevel.NONE)
     text = "\n".join(one.text for one in following)
     files = (path for path in supplied_files(case) if _names_file(text, path))
     if complains and (path := next(files, None)):
@@ -126,13 +126,13 @@ def _names_file(text: str, path: str) -> bool:
     return bool(re.search(rf"(?<![\w.-]){re.escape(posixpath.basename(path))}\b", text))
 
 
-def _place_named(case: Case, record: LogRecord) -> Place | None:
+def _place_named(case: Case, record: LogRecord) -> SettingPlace | None:
     names = dict.fromkeys("".join(groups) for groups in _SETTING.findall(record.summary))
     patterns = ("[_-]".join(map(re.escape, re.split("[_-]", name))) for name in list(names)[:8])
     return next((place for pattern in patterns for place in places_of(case, pattern)), None)
 
 
-def _at_place(case: Case, record: LogRecord, place: Place) -> Explanation:
+def _at_place(case: Case, record: LogRecord, place: SettingPlace) -> Explanation:
     message = f"the program rejects a setting in {place}: {case.quote(record.summary)}"
     fix, storing = editing(case, place.path)
     advice = joined_advice(f"Correct or remove that setting in {place}.", case.advice_on(record), storing)

@@ -10,7 +10,7 @@ from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.log.errors import final_errors, is_clients_fault, is_error, last_records
-from backends.diagnosis.why.log.records import Level, LogRecord
+from backends.diagnosis.why.log.records import LogLevel, LogRecord
 
 #: A pattern, in which case is ignored, and the function that checks a line with a match.
 LogRule = tuple[str, Callable[[Case, re.Match[str]], Explanation | None]]
@@ -53,7 +53,7 @@ def explain_log(case: Case, rules: Sequence[LogRule]) -> Explanation | None:
         if not (explanation := explain_record(case, record, rules)):
             continue
         is_optional = explanation.cause in _OFTEN_OPTIONAL
-        is_fatal = not error_follows or record.level >= Level.ERROR or "/run/secrets/" in record.text
+        is_fatal = not error_follows or record.level >= LogLevel.ERROR or "/run/secrets/" in record.text
         if explanation.confirmed and is_fatal and not (error_follows and is_optional):
             return explanation
         if is_fatal or not is_optional:
@@ -65,7 +65,7 @@ def _suspects(case: Case) -> Iterator[tuple[LogRecord, bool]]:
     """Yields the records that may be fatal, the likeliest first, and whether the program went on to another error."""
     ending = last_records(case.records) if case.task.exit_code != 0 else list(case.records[-1:])
     errors = [record for record in final_errors(case.records, case.usual_errors) if record in ending]
-    others = (record for record in ending if record.level >= Level.NONE and record.template not in case.usual_errors)
+    others = (record for record in ending if record.level >= LogLevel.NONE and record.template not in case.usual_errors)
     for record in dict.fromkeys((*errors, *others)):
         if not is_clients_fault(record) and not re.search(_NOT_STARTED, record.head):
             later = ending[: ending.index(record)]

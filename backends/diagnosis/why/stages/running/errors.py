@@ -15,7 +15,7 @@ from backends.diagnosis.why.log.errors import (
     may_be_clients_fault,
     repetitions,
 )
-from backends.diagnosis.why.log.records import Level, LogRecord
+from backends.diagnosis.why.log.records import LogLevel, LogRecord
 from backends.diagnosis.why.stages import health, program
 from backends.diagnosis.why.stages.connections import failed_connections
 from backends.diagnosis.why.stages.dependencies import explain_connections
@@ -67,12 +67,12 @@ def _frequency(case: Case, repetition: Repetition) -> str:
 def _explained(case: Case, record: LogRecord) -> Explanation | None:
     lines = record.lines[::-1]
     connections = failed_connections(case, lines)
-    found = (
+    explanations = (
         explain_login(case, lines),
         explain_record(case, record, program.LOG_RULES),
         explain_connections(case, connections),
     )
-    return max(filter(None, found), key=lambda one: one.confirmed, default=None)
+    return max(filter(None, explanations), key=lambda one: one.confirmed, default=None)
 
 
 def _problem(case: Case, repetition: Repetition) -> Explanation | None:
@@ -91,10 +91,10 @@ def _problem(case: Case, repetition: Repetition) -> Explanation | None:
     if not is_fact and (repetition.is_among_successes or not repetition.goes_on(case.node_time)):
         return None
     quote, frequency = case.quote(record.summary), _frequency(case, repetition)
-    if explanation and (is_fact or record.level is not Level.WARNING or is_known):
+    if explanation and (is_fact or record.level is not LogLevel.WARNING or is_known):
         return replace(explanation, quote=quote, evidence=(*explanation.evidence, frequency))
     is_frequent = len(repetition.times) >= _MIN_REPETITIONS or repetition.is_lasting
-    if not is_frequent or record.level is Level.WARNING or is_clients_fault(record):
+    if not is_frequent or record.level is LogLevel.WARNING or is_clients_fault(record):
         return None
     if record.status:
         return Explanation(Cause.REPEATED_ERROR, f"it keeps responding with {record.status}", (frequency,), quote=quote)

@@ -27,9 +27,9 @@ _NOT_A_PEER = re.compile("ALLOWED|PUBLIC|EXTERNAL|ORIGIN|VIRTUAL|(?i:no_proxy)")
 def _peers(case: Case) -> dict[tuple[str, int], str]:
     """Returns the hosts and ports that belong to other services, and where each is named."""
     named = {
-        (one.name, one.port or port_of(case, one.name)): one.variable
-        for one in hosts(case.service)
-        if one.certain and one.variable not in case.service.labels and not _NOT_A_PEER.search(one.variable)
+        (host.name, host.port or port_of(case, host.name)): host.variable
+        for host in hosts(case.service)
+        if host.certain and host.variable not in case.service.labels and not _NOT_A_PEER.search(host.variable)
     }
     for path in supplied_files(case):
         text = re.sub(r"#.*", "", process.text_of(case, path))

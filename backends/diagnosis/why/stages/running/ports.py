@@ -96,9 +96,14 @@ def _closed(case: Case, sockets: Bindings, port: int, source: str) -> Explanatio
 
 def _retargeting(case: Case, old: int, new: int) -> Fix:
     flags: list[str] = []
-    for one in case.service.ports:
-        if (one.target, one.protocol) == (old, "tcp"):
-            port = {"TargetPort": old, "PublishedPort": one.published, "Protocol": "tcp", "PublishMode": one.mode}
+    for published in case.service.ports:
+        if (published.target, published.protocol) == (old, "tcp"):
+            port = {
+                "TargetPort": old,
+                "PublishedPort": published.published,
+                "Protocol": "tcp",
+                "PublishMode": published.mode,
+            }
             flags += "--publish-rm", show_port(port), "--publish-add", show_port(port | {"TargetPort": new})
     warning = f"Port {new} can then be reached from outside." * bool(flags)
     for name, value in case.service.labels.items():

@@ -22,11 +22,11 @@ _SEVERE_THROTTLING = 0.5
 
 
 def check_disks(case: Case) -> CheckResult:
-    if (found := disks.writable_disks(case)) is None:
+    if (writable := disks.writable_disks(case)) is None:
         return CheckResult()
-    if problem := next(filter(None, (_unwritable(case, disk) for disk in found)), None):
+    if problem := next(filter(None, (_unwritable(case, disk) for disk in writable)), None):
         return CheckResult(problem=problem)
-    measured = [disk for disk in found if disk.size]
+    measured = [disk for disk in writable if disk.size]
     low = [disk for disk in measured if disk.available < _ALMOST_FULL_SHARE * disk.size]
     missing = [target for target in disks.writable_targets(case) if target not in (disk.target for disk in measured)]
     return CheckResult(

@@ -17,6 +17,7 @@ from tests.unit.backends.diagnosis.why.cases import NOW, _Answers
 STARTED, FINISHED = "2023-11-14T22:13:10Z", "2023-11-14T22:13:18Z"
 RUNNING = {"state": "running", "exit_code": None}
 BACK = Network(id="net", name="shop_back", driver="bridge")
+DEFAULT = Network(id="other", name="shop_default", driver="bridge")
 ON_BACK = (Attachment(network="shop_back", network_id="net"),)
 
 
@@ -45,7 +46,7 @@ def explained(*log, inspected_state=None, config=None, host=None, answers=None, 
             one if isinstance(one, tuple) else (NOW - 3, one) for one in log
         ),
     }
-    snapshot = Snapshot(taken=NOW, containers={"c1": app, "c2": peer}, networks={"net": BACK})
+    snapshot = Snapshot(taken=NOW, containers={"c1": app, "c2": peer}, networks={"net": BACK, "other": DEFAULT})
     case = container_case(snapshot, app, NOW, _Answers(known | (answers or {})))
     diagnosis = in_own_terms(diagnose(case), case, {one.name: one for one in snapshot.containers.values()})
     for step in (*diagnosis.explanation.fix.steps, *diagnosis.retry.steps):

@@ -7,7 +7,7 @@ import pytest
 
 from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.log.errors import error_line, excerpt
-from backends.diagnosis.why.log.records import Level, records
+from backends.diagnosis.why.log.records import LogLevel, records
 from backends.diagnosis.why.queries import ContainerFile, LogQuery
 from backends.model import Kind, MountSpec, Resources, Task
 from tests.unit.backends.diagnosis.why.cases import NOW, case_of
@@ -79,12 +79,12 @@ def test_the_first_real_error_is_quoted(log, quoted):
 @pytest.mark.parametrize("log", [PYTHON.rsplit("\n", 2)[0], JAVA])
 def test_a_stack_trace_is_one_record(log):
     (record,) = records(log.splitlines())
-    assert record.level is Level.ERROR
+    assert record.level is LogLevel.ERROR
 
 
 def test_a_request_is_no_error_whatever_its_path():
     (record,) = records(['10.0.0.2 - - [10/Jan/2027:01:00:00 +0000] "GET /fatal-error HTTP/1.1" 200 1'])
-    assert record.level is Level.INFO
+    assert record.level is LogLevel.INFO
 
 
 def test_source_code_is_not_shown():

@@ -183,4 +183,4 @@ async def test_a_past_crash_loop_quotes_its_log_without_secrets(cluster: DemoClu
     assert (await cause()).endswith("No space left on device")
     log = (["\x1b[31mFATAL: hunter2old was refused", "", "bye"], ["DB_PASSWORD=hunter2old"])
     monkeypatch.setattr("backends.history.timeline.reading.read_last_lines", AsyncMock(return_value=log))
-    assert await cause() == "exit 1: FATAL: *** was refused"
+    assert await cause() == "exit 1: *** was refused"
