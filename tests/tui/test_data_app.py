@@ -77,7 +77,7 @@ async def test_the_new_copy_can_be_accepted() -> None:
         await s.see("The data on worker-1 stays there")
         await s.pilot.press("y")
         # THEN the problem ends
-        await s.see("● healthy  service shop_redis")
+        await s.see("● running  service shop_redis")
 
 
 async def test_separate_copies_can_be_accepted() -> None:
@@ -96,7 +96,7 @@ async def test_separate_copies_can_be_accepted() -> None:
             await s.pilot.pause(0.6)  # a confirmation ignores keys at first
             await s.pilot.press("y")
         # THEN the problem ends
-        await s.see("● healthy  service ledger")
+        await s.see("● running  service ledger")
 
 
 async def test_only_the_selected_problem_names_keys() -> None:

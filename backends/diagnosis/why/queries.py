@@ -17,11 +17,11 @@ from backends.change.steps import Recorder
 from backends.diagnosis.faults.view import NetworkState
 from backends.model import Container, Key, Kind, Network, Secret
 from backends.model.api import ENGINE, Capability, LogOptions
-from backends.model.container import STAYS_UP
 from backends.model.spec import Spec, nested
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.listeners import listeners, tables_on_node
 from backends.nodes.swarm_ports import GOSSIP_PORT
+from backends.state.feed.past_events import buffered_events
 from backends.util import quoting
 from backends.util.errors import BackendError, NotFound
 from backends.util.escapes import last_state, strip
@@ -31,8 +31,6 @@ _LOG_LINES, _MAX_LINE = 400, 16_000
 _MAX_CONTENT = 16_384
 #: Seconds to wait for a TCP connection.
 _PORT_TIMEOUT = 0.5
-#: Seconds to wait for past events, whose end the engine does not mark.
-_BACKLOG_TIMEOUT = 1.0
 #: The addresses that each TCP port is bound to.
 Bindings = dict[int, tuple[str, ...]]
 
@@ -124,16 +122,15 @@ class LastRunQuery(Query[LastRun]):
 
     async def fetch(self, cluster: Cluster) -> LastRun:
         engine, run = await cluster.engine_at(self.node_id), LastRun()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_BACKLOG_TIMEOUT), engine.events(self.finished - STAYS_UP) as batches:
-                async for event in (one async for batch in batches for one in batch if one.id == self.container_id):
-                    if event.action == "start":
-                        run = LastRun(event.time)
-                    elif event.action == "oom":
-                        run = replace(run, was_oom_killed=True)
-                    elif event.action == "die" and event.time >= self.finished - 0.05:
-                        code = event.attributes.get("exitCode", "")
-                        return replace(run, exit_code=int(code) if code.isdecimal() else None)
+        events = await buffered_events(engine, self.node_id, cluster.clock())
+        for event in (one for one in events if one.id == self.container_id):
+            if event.action == "start":
+                run = LastRun(event.time)
+            elif event.action == "oom":
+                run = replace(run, was_oom_killed=True)
+            elif event.action == "die" and event.time >= self.finished - 0.05:
+                code = event.attributes.get("exitCode", "")
+                return replace(run, exit_code=int(code) if code.isdecimal() else None)
         return LastRun()
 
 

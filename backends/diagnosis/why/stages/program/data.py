@@ -69,6 +69,8 @@ def _locked(case: Case, match: re.Match[str]) -> Explanation | None:
         return None
     if holder := max(_holders(case, mount), key=lambda one: one.confirmed, default=None):
         return holder
+    if case.is_examined:  # the running program may hold the lock itself
+        return None
     name = process.mount_name(mount)
     path = posixpath.normpath(posixpath.join(mount.target, path))
     # The kernel releases a lock when its holder ends, so this errno means that the holder is alive.

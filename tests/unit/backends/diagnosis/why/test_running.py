@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from backends.diagnosis.why.conclude import diagnose
-from backends.diagnosis.why.queries import ContainerFile, ListenersQuery, TimedLogQuery
+from backends.diagnosis.why.queries import ContainerFile, ListenersQuery, RunningContainersQuery, TimedLogQuery
 from backends.diagnosis.why.report import WhyEntry
 from backends.diagnosis.why.usage import Disk, DisksQuery, Usage, UsageQuery, UsersQuery
 from backends.model import (
@@ -207,3 +207,9 @@ def test_a_refused_login_is_a_problem_only_if_it_is_that_of_a_service():
     client = Task(id="t9", service_id="s2", state="running", networks=networks)
     snapshot = {"services": {"s2": Service(id="s2", name="shop")}, "tasks": {"t9": client}}
     assert cause(examined(*log, snapshot=snapshot)).endswith("it refuses the logins of shop")
+
+
+def test_the_lock_of_a_running_program_is_not_called_stale():
+    log, files = repeated("ERROR lock file /data/app.lock exists"), {"/data/app.lock": ContainerFile(True)}
+    explanation = examined(*log, mounts=DATA, files=files, answers={RunningContainersQuery("n1"): ()}).explanation
+    assert (explanation.cause, bool(explanation.fix)) == ("repeated-error", False)
