@@ -104,14 +104,20 @@ FAULTS = {
     ),
     "password": ServiceFault(
         server("-e POSTGRES_PASSWORD=tr0ub4dor $BOX")
-        + stand_in("-e DB_HOST=xdb -e DB_PASSWORD=hunter22", "[ ${#DB_PASSWORD} = 9 ]", "authentication failed"),
+        + stand_in(
+            "--network xnet -e DB_HOST=xdb -e DB_PASSWORD=hunter22", "[ ${#DB_PASSWORD} = 9 ]", "authentication failed"
+        ),
         "login-rejected",
         "DB_PASSWORD=VALUE",
         values=(("VALUE", "tr0ub4dor"),),
     ),
     "database": ServiceFault(
         server("-e POSTGRES_DB=shop $BOX")
-        + stand_in("-e DB_HOST=xdb -e DB_NAME=shp", "[ $DB_NAME = shop ]", r"database \"$DB_NAME\" does not exist"),
+        + stand_in(
+            "--network xnet -e DB_HOST=xdb -e DB_NAME=shp",
+            "[ $DB_NAME = shop ]",
+            r"database \"$DB_NAME\" does not exist",
+        ),
         "unknown-database",
         "DB_NAME=shop",
     ),
@@ -212,7 +218,9 @@ FAULTS = {
     ),
     "role": ServiceFault(
         server("-e POSTGRES_USER=shop $BOX")
-        + stand_in("-e DB_HOST=xdb -e DB_USER=shp", "[ $DB_USER = shop ]", r"role \"$DB_USER\" does not exist"),
+        + stand_in(
+            "--network xnet -e DB_HOST=xdb -e DB_USER=shp", "[ $DB_USER = shop ]", r"role \"$DB_USER\" does not exist"
+        ),
         "unknown-database",
         "DB_USER=shop",
     ),
