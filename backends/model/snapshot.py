@@ -199,6 +199,11 @@ class Snapshot:
         """IDs of the nodes whose engines can be asked without a new login."""
         return {self.node_id, *(id for id, link in self.links.items() if id and link.state is LinkState.LIVE)}
 
+    def time_on(self, node_id: str, now: float) -> float:
+        """Converts ``now`` from the clock that is furthest ahead, which ``taken`` follows too, to a node's own."""
+        ahead = {id: clock.significant for id, clock in self.clocks.items()}
+        return now - max(ahead.values(), default=0.0) + ahead.get(node_id, 0.0)
+
     def node_name(self, node_id: str) -> str:
         """Returns a node's host name. Falls back to the short node ID if the node is not in this snapshot.
 

@@ -465,10 +465,7 @@ def is_looping(container: Container, s: Snapshot) -> bool:
         return True
     if container.restart_loop is None:
         return False
-    # ``taken`` is by the clock that is furthest ahead.
-    lead = max((clock.significant for clock in s.clocks.values()), default=0.0)
-    behind = lead - (clock.significant if (clock := s.clocks.get(container.node_id)) else 0.0)
-    return s.taken - behind - container.restart_loop.last_change < STAYS_UP
+    return s.time_on(container.node_id, s.taken) - container.restart_loop.last_change < STAYS_UP
 
 
 def _container_findings(troubled: Sequence[Container], s: Snapshot) -> Iterator[Finding]:

@@ -99,9 +99,7 @@ class Case:
 
     @property
     def node_time(self) -> float:
-        """``now`` by the clock of the task's node. ``now`` itself follows the clock that is furthest ahead."""
-        clocks = {id: clock.significant for id, clock in self.snapshot.clocks.items()}
-        return self.now - max(clocks.values(), default=0.0) + clocks.get(self.task.node_id, 0.0)
+        return self.snapshot.time_on(self.task.node_id, self.now)
 
     @property
     def inspected(self) -> Spec:

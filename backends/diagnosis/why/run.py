@@ -232,8 +232,7 @@ async def diagnose_containers(cluster: Cluster, ids: Iterable[str], *, limit: fl
 
     async def one(container: Container) -> Diagnosis:
         case, diagnosis = await reader.diagnosis(partial(container_case, snapshot, container, now, reader.answers))
-        others = (each for each in snapshot.containers.values() if each.id in case.specs)
-        return in_own_terms(diagnosis, case, {each.name: each for each in others})
+        return in_own_terms(diagnosis, case, snapshot)
 
     containers = [snapshot.containers[id] for id in ids if id in snapshot.containers]
     async with asyncio.TaskGroup() as group:

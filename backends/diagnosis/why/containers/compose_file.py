@@ -16,12 +16,12 @@ _IN_DEPLOY = {"limit-memory": "memory", "limit-cpu": "cpus", "limit-pids": "pids
 
 
 def up_command(container: Container) -> str:
-    """Names the project and its files, so that it does not depend on the directory."""
+    """Names the project and its files, so that it works anywhere. It leaves the service's database running."""
     words = ["docker", "compose", "-p", container.project]
     for flag, label in (("-f", "config_files"), ("--env-file", "environment_file")):
         paths = container.labels.get(_LABEL + label, "").split(",")
         words += (word for path in paths if path for word in (flag, path))
-    return quoting.join((*words, "up", "-d", service_of(container)))
+    return quoting.join((*words, "up", "-d", "--no-deps", service_of(container)))
 
 
 def file_lines(changes: list[ContainerChange], container: Container) -> Iterator[str]:

@@ -13,20 +13,22 @@ from dataclasses import replace
 from backends.change.cli.numbers import parse_size, show_size
 from backends.change.line import parse_line
 from backends.change.service.requests import ServiceScale, ServiceUpdate
+from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep, FixTarget
 from backends.diagnosis.why.case import NON_ZERO_EXIT
 from backends.diagnosis.why.containers.case import ContainerCase
 from backends.diagnosis.why.containers.changes import ContainerChange, can_join_networks, changes_of
 from backends.diagnosis.why.containers.compose_file import file_lines, up_command
 from backends.diagnosis.why.diagnosis import Diagnosis
-from backends.model import Container
+from backends.model import RUNNING, Container, MountSpec, Snapshot
 from backends.state.projects import service_of
 from backends.util import quoting
 from backends.util.wording import listing
 
 
-def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str, Container]) -> Diagnosis:
-    """``containers`` has those of the node, by name."""
+def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, snapshot: Snapshot) -> Diagnosis:
+    """``snapshot`` is the real one, in which the containers are no services."""
+    containers = {one.name: one for one in snapshot.containers.values() if one.id in case.specs}
     subject, explanation = containers[case.service.name], diagnosis.explanation
     fix, advice, compose = explanation.fix, list[str](), list[str]()
     steps: list[FixStep] = []
@@ -36,7 +38,7 @@ def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str
         if name not in containers:
             steps.append(step)
         elif not isinstance(request, ServiceUpdate):
-            steps += Fix.of(FixEffect.DOCKER, "docker start", name).steps
+            steps += _start(containers[name]).steps
         elif (changes := changes_of(request, containers[name], case.host_config(name))) is None:
             is_stuck = "network-add" in request.options and not can_join_networks(containers[name])
             advice = [f"{name} cannot join a network, because of its network mode. Change that first."] * is_stuck
@@ -51,9 +53,16 @@ def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str
             compose += file_lines(changes, containers[name])
     is_local = any(effect.target is not FixTarget.MANAGER for step in steps for effect in step.effects)
     own = replace(fix, steps=tuple(steps), node=fix.node or case.node * is_local) if steps else NO_FIX
-    restart = Fix.of(FixEffect.DOCKER, "docker start", subject.name).on(case.node)
-    is_stopped = subject.state in ("exited", "created")
-    needs_start = own and is_stopped and restart.steps[0] not in own.steps
+    own = keeping_data(own, snapshot)  # a step may change a service that the container uses
+    restart = _start(subject).on(case.node)
+    needs_start = bool(own) and subject.state in ("exited", "created") and restart.steps[0] not in own.steps
+    started = [one for one in containers.values() if _start(one).steps[0] in own.steps] + [subject] * needs_start
+    for container in started:
+        if writer := _other_writer(container, own, snapshot):
+            advice = [f"Do not start {container.name} while {writer.name} writes to the same data."]
+            own, needs_start, compose = NO_FIX, False, []
+    if not own and own.warning:
+        advice.append(own.warning)
     return replace(
         diagnosis,
         key=subject.key,
@@ -62,6 +71,25 @@ def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, containers: dict[str
         retry=restart if needs_start else NO_FIX,
         compose=tuple(compose),
     )
+
+
+def _start(container: Container) -> Fix:
+    return Fix.of(FixEffect.DOCKER, "docker start", container.name)
+
+
+def _other_writer(container: Container, fix: Fix, snapshot: Snapshot) -> Container | None:
+    """Returns a container that runs on a stopped one's data, as its replacement does, unless the fix stops it."""
+
+    def data(of: Container) -> set[str]:
+        mounts = (MountSpec(source=one.name or one.source, read_only=one.read_only) for one in of.mounts)
+        return {mount.source for mount in mounts if mount.holds_data}
+
+    for other in snapshot.containers.values():
+        is_beside = other.node_id == container.node_id and other.id != container.id and other.state in RUNNING
+        is_stopped_first = Fix.of(FixEffect.DOCKER, "docker stop", other.name).steps[0] in fix.steps
+        if is_beside and not is_stopped_first and data(other) & data(container):
+            return other
+    return None
 
 
 def _scaled(request: object) -> str:

@@ -24,6 +24,10 @@ _ADDRESS = re.compile(r"(?<![\w.-])([a-zA-Z][\w.-]*):(\d{2,5})\b")
 _NOT_A_PEER = re.compile("ALLOWED|PUBLIC|EXTERNAL|ORIGIN|VIRTUAL|(?i:no_proxy)")
 
 
+def _shares_network(case: Case, other: Service) -> bool:
+    return bool({one.target for one in other.networks} & {one.target for one in case.service.networks})
+
+
 def _peers(case: Case) -> dict[tuple[str, int], str]:
     """Returns the hosts and ports that belong to other services, and where each is named."""
     named = {
@@ -37,8 +41,8 @@ def _peers(case: Case) -> dict[tuple[str, int], str]:
 
     def is_related(other: Service) -> bool:
         """A stopped stranger of that name is more likely a coincidence, or an old setting."""
-        has_network = {one.target for one in other.networks} & {one.target for one in case.service.networks}
-        return bool(has_network or running_task(case, other) or (other.stack and other.stack == case.service.stack))
+        is_in_stack = other.stack and other.stack == case.service.stack
+        return bool(is_in_stack or _shares_network(case, other) or running_task(case, other))
 
     def is_peer(host: str) -> bool:
         services = resolve_host(host, case.service, case.snapshot)
@@ -55,5 +59,6 @@ def check(case: Case) -> CheckResult:
         if explanation and explanation.cause in _OBSTACLES:
             evidence = (f"{source} names {with_port(host, port) if port else host}", *explanation.evidence)
             return CheckResult(problem=replace(explanation, evidence=evidence, confirmed=False))
-    names = list(dict.fromkeys(host for host, _ in peers))
+    named = (other for host, _ in peers for other in resolve_host(host, case.service, case.snapshot))
+    names = sorted({other.name for other in named if _shares_network(case, other) and running_task(case, other)})
     return CheckResult(f"it shares a network with a running {listing(names)}" if names else "")

@@ -1,10 +1,12 @@
 """Standalone containers, and fixes in their own terms."""
 
+import msgspec
 import pytest
 import yaml
 
 from backends.change.line import parse_line
 from backends.change.request import Request
+from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.containers.case import container_case
 from backends.diagnosis.why.containers.fixes import in_own_terms
@@ -48,7 +50,7 @@ def explained(*log, inspected_state=None, config=None, host=None, answers=None, 
     }
     snapshot = Snapshot(taken=NOW, containers={"c1": app, "c2": peer}, networks={"net": BACK, "other": DEFAULT})
     case = container_case(snapshot, app, NOW, _Answers(known | (answers or {})))
-    diagnosis = in_own_terms(diagnose(case), case, {one.name: one for one in snapshot.containers.values()})
+    diagnosis = in_own_terms(diagnose(case), case, snapshot)
     for step in (*diagnosis.explanation.fix.steps, *diagnosis.retry.steps):
         assert isinstance(parse_line(step.command), Request)
     assert "docker service" not in repr(diagnosis)
@@ -86,7 +88,7 @@ def test_a_compose_container_gets_lines_for_its_file():
         "Error: connect ECONNREFUSED 127.0.0.1:6379", config=config, networks=ON_BACK, labels=member("api")
     )
     assert compose_change(entry) == {"services": {"api": {"environment": {"REDIS_HOST": "cache"}}}}
-    assert "docker compose -p shop up -d api" in entry.diagnosis.explanation.advice
+    assert "docker compose -p shop up -d --no-deps api" in entry.diagnosis.explanation.advice
 
 
 def test_shared_memory_has_its_own_setting():
@@ -172,3 +174,18 @@ def test_a_project_includes_its_stopped_containers():
     killed = Container(id="c1", name="app", state="exited", exit_code=137, labels=member("api"))
     entries = running_entries(Snapshot(containers={"c1": killed}), Key(Kind.PROJECT, "shop"), NOW)
     assert [entry.name for entry in entries] == ["app"]
+
+
+def test_a_stopped_database_is_not_started_beside_its_replacement():
+    mounts = (ContainerMount(type="volume", name="pg", destination="/data"),)
+    killed = {"exit_code": 137, "inspected_state": {"OOMKilled": True}, "host": {"Memory": 1 << 26}, "mounts": mounts}
+    assert explained(**killed).diagnosis.retry
+    entry = explained(**killed, peer=msgspec.structs.replace(CACHE, mounts=mounts))
+    assert (bool(entry.fix), bool(entry.diagnosis.retry)) == (False, False)
+    assert "while shop-cache-1 writes to the same data" in entry.diagnosis.explanation.advice
+
+
+def test_a_fix_passes_the_guard_for_the_data_of_services(monkeypatch):
+    monkeypatch.setattr("backends.diagnosis.why.containers.fixes.keeping_data", lambda *_: NO_FIX.warned("Pin it."))
+    entry = explained("Error: getaddrinfo ENOTFOUND shop-cache-1")
+    assert (bool(entry.fix), entry.diagnosis.explanation.advice) == (False, "Pin it.")
