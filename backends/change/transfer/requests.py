@@ -42,7 +42,16 @@ class Backup(SingleTargetRequest):
     noun = "backup"
     flags = FlagTable(
         (
+            Flag("pause", types.BOOL, "Pause writers for a copy on the node, instead of stopping them", Section.BASIC),
             Flag("live", types.BOOL, "Do not stop writers; a database may be corrupt", Section.BASIC),
+            Flag("keep", types.UINT, "In a directory, remove all but the newest backups of this name", Section.BASIC),
+            Flag(
+                "compress",
+                types.STRING,
+                "For a directory; a file is compressed if it ends in .gz or .zst",
+                Section.BASIC,
+                choices=("gzip", "zstd"),
+            ),
             Flag(
                 "replace", types.BOOL, "Replace FILE even with an empty, far smaller or displaced copy", Section.BASIC
             ),
@@ -56,7 +65,7 @@ class Backup(SingleTargetRequest):
                 Section.BASIC,
                 choices=("stack", "service", "volume"),
             ),
-            _WAIT,
+            replace(_WAIT, help="How long services may take to become healthy, or their command; 0 is unlimited"),
         )
     )
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "file")
@@ -72,6 +81,14 @@ class Restore(Request):
     noun = "backup"
     flags = FlagTable(
         (
+            Flag("rehearse", types.BOOL, "Start the backup in isolation, then remove it again", Section.BASIC),
+            Flag(
+                "check",
+                replace(types.STRING, name="service=command"),
+                "With --rehearse, a command that must succeed in the restored service",
+                Section.BASIC,
+                repeatable=True,
+            ),
             Flag(
                 "node",
                 replace(types.STRING, name="old=new"),

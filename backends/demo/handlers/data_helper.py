@@ -10,6 +10,7 @@ import tarfile
 
 from backends.demo.api import Api, route
 from backends.demo.engine_json import Obj, hex_id
+from backends.demo.handlers import watchdog
 from backends.demo.http import Hijack, HttpError, HttpRequest, HttpResponse, head, json_response
 from backends.demo.world import FakeHost
 
@@ -38,6 +39,8 @@ def create(api: Api, body: Obj) -> HttpResponse:
 def attach(api: Api, request: HttpRequest, ref: str) -> Hijack:
     if (helper := api.host.helpers.get(ref)) is None:
         raise HttpError(404, "page not found")
+    if "program" in helper:
+        return watchdog.attach(api, ref)
 
     async def hijacked(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(head(101, {"Connection": "Upgrade", "Upgrade": "tcp"}))

@@ -5,13 +5,14 @@ from __future__ import annotations
 from backends.demo import container_ops
 from backends.demo.api import Api, route
 from backends.demo.engine_json import Obj, hex_id
-from backends.demo.handlers import data_helper
+from backends.demo.handlers import data_helper, watchdog
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.demo.make.container import add_container
 from backends.demo.profiles import profile_of
 from backends.model.guard import GUARD_LABEL
 from backends.model.relay import NAME_PREFIX
 from backends.nodes.volumes import script
+from backends.nodes.watchdog import NAME as WATCHDOG
 
 _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quiet_curie", "vivid_euler")
 
@@ -22,6 +23,8 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
     world, host, body = api.world, api.host, request.json()
     if script.NAME in (body.get("Entrypoint") or ()):
         return data_helper.create(api, body)
+    if WATCHDOG in (body.get("Entrypoint") or ()):
+        return watchdog.create(api, request, body)
     if request.query.get("name", "").startswith(f"{NAME_PREFIX}files-"):
         raise HttpError(400, "the demo can browse only a volume that a container mounts")
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))

@@ -78,6 +78,8 @@ class Manifest(Struct, frozen=True, kw_only=True):
     created: str = ""
     user: str = ""
     live: bool = False
+    paused: bool = False
+    """True if its writers were paused, so that the data is as after a power cut."""
     omitted: tuple[str, ...] = ()
     """The mounts that it lacks, each with the reason."""
     nodes: dict[str, SavedNode] = {}
