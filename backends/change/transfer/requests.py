@@ -81,6 +81,12 @@ class Restore(Request):
     noun = "backup"
     flags = FlagTable(
         (
+            Flag("data-only", types.BOOL, "Keep the services' present specs", Section.BASIC),
+            Flag("service", types.STRING, "Only this service, with its data", Section.BASIC, repeatable=True),
+            Flag("volume", types.STRING, "Only the data in this volume or host path", Section.BASIC, repeatable=True),
+            Flag("path", types.STRING, "Only this file or directory, relative to its volume", Section.BASIC),
+            Flag("as", types.STRING, "Restore under this new name, beside the original", Section.BASIC),
+            Flag("no-old-copy", types.BOOL, "Delete the replaced data, instead of keeping it", Section.BASIC),
             Flag("rehearse", types.BOOL, "Start the backup in isolation, then remove it again", Section.BASIC),
             Flag(
                 "check",
