@@ -19,6 +19,7 @@ class EarlierBackup:
     path: str
     manifest: Manifest
     file_size: int
+    """Uncompressed, like ``ArchiveWriter.offset``."""
     archived: Mapping[str, Contents] = field(default_factory=dict)
     """What each part really holds, by its path. The manifest's figures are from before the writers stopped."""
     version: tuple[int, int, int] = (0, 0, 0)
@@ -52,4 +53,5 @@ async def read_earlier(path: str, new: Manifest, known: EarlierBackup | None = N
             archived = await archive.survey([part.path for part in manifest.parts])
     except BackendError as error:
         raise refuse(str(error).rstrip("."), "FILE", hint) from error
-    return EarlierBackup(path, manifest, status.st_size, archived, version)
+    file_size = archive.stream.position if archive.stream.codec else status.st_size
+    return EarlierBackup(path, manifest, file_size, archived, version)

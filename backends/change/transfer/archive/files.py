@@ -3,25 +3,83 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import io
 import os
+import re
 import shutil
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Buffer, Iterator
 from functools import partial
 from typing import BinaryIO
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.transfer.archive.compressing import BadStream, PlainStream, compressor_for
 from backends.change.transfer.archive.tar import MAGIC, ArchiveReader, ArchiveWriter, blocking
-from backends.util.wording import size
+from backends.model.wire import rfc3339
+from backends.util.errors import BackendError
+from backends.util.wording import listing, size
 
 PIPE = "-"
+SUFFIXES = (".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst")
+_TIME_IN_NAME = re.compile(r"-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z")
+#: Bytes that a compressed backup leaves free, or a tenth of the free space if that is less.
+_RESERVE = 256 << 20
 
 
 def resolved(path: str, env: CommandEnvironment) -> str:
     if path == PIPE and not env.has_pipe:
         raise refuse("- works only with dnet-tui backup and dnet-tui restore in a shell", "FILE", "name a file")
     return path if path == PIPE else os.path.realpath(env.input_path(path))
+
+
+async def resolved_backup(path: str, env: CommandEnvironment) -> str:
+    """Like ``resolved``, but a directory stands for its newest backup. Raises ``BadCommand`` and ``BackendError``."""
+    path = resolved(path, env)
+    names = None if path == PIPE else await blocking(partial(_backup_names, path), f"Cannot read {path}")
+    return path if names is None else resolved(await _newest(path, names), env)
+
+
+def _backup_names(folder: str) -> list[str] | None:
+    """Returns ``None`` if it is no directory."""
+    if not os.path.isdir(folder):
+        return None
+    names = (name for name in os.listdir(folder) if name.endswith(SUFFIXES) and not name.startswith("."))
+    return [name for name in names if not os.path.isdir(os.path.join(folder, name))]
+
+
+async def _newest(folder: str, names: list[str]) -> str:
+    newest: dict[str, tuple[float, str]] = {}
+    unreadable: list[tuple[float, str]] = []
+    for name in names:
+        path = os.path.join(folder, name)
+        try:
+            with reading(path) as archive:
+                manifest = await archive.begin()
+        except (BackendError, BadCommand) as error:
+            with contextlib.suppress(FileNotFoundError):  # --keep may have removed it meanwhile
+                unreadable.append((_apparent_time(path), str(error).rstrip(".")))
+            continue
+        subject = f"{manifest.kind} {manifest.name}"
+        found = (rfc3339.parse(manifest.created) or _apparent_time(path), name)
+        newest[subject] = max(found, newest.get(subject, found))
+    if len(newest) > 1:
+        choices = listing([f"{name} ({subject})" for subject, (_, name) in sorted(newest.items())], 12)
+        raise refuse(f"{folder} has backups of several things", "FILE", f"name one; the newest are {choices}")
+    created, name = next(iter(newest.values()), (0.0, ""))
+    if problems := [problem for problem in unreadable if problem[0] >= created]:
+        hint = f"to use the older {name}, name that file" if name else "name a backup"
+        raise refuse(f"The newest file in {folder} cannot be used: {max(problems)[1]}", "FILE", hint)
+    if not name:
+        raise refuse(f"{folder} has no backup", "FILE", "name a backup, or the directory that holds it")
+    return os.path.join(folder, name)
+
+
+def _apparent_time(path: str) -> float:
+    """The name comes first, because copying a file changes its modification time."""
+    modified = os.lstat(path).st_mtime
+    match = _TIME_IN_NAME.search(os.path.basename(path))
+    return (match and rfc3339.parse(match.expand(r"\1-\2-\3T\4:\5:\6Z"))) or modified
 
 
 @contextlib.contextmanager
@@ -37,16 +95,23 @@ def reading(path: str) -> Iterator[ArchiveReader]:
 
 
 def check_output(path: str, needed: int = 0) -> None:
-    """Raises ``BadCommand`` unless a backup of ``needed`` bytes may be written to ``path``."""
+    """Raises ``BadCommand`` unless a backup of ``needed`` bytes may be written to ``path``.
+
+    How small a compressed backup becomes is unknown, so its space is checked while it is written.
+    """
     if path == PIPE:
         return
     folder = os.path.dirname(path)
     if not os.path.isdir(folder) or not os.access(folder, os.W_OK | os.X_OK):
         raise refuse(f"{folder} is not a directory that you can write to", "FILE", "create it, or choose another")
-    if os.path.exists(path) and not _is_replaceable(path):
-        raise refuse(f"{path} exists, and is not a backup that you can read", "FILE", "name another file")
+    try:
+        is_compressed = compressor_for(path) is not None
+        if os.path.exists(path) and not _is_replaceable(path):
+            raise refuse(f"{path} exists, and is not a backup that you can read", "FILE", "name another file")
+    except BackendError as error:
+        raise refuse(str(error).rstrip("."), "FILE", "name a new .tar or .tar.gz file") from error
     disk = shutil.disk_usage(folder)
-    if disk.total and disk.free < needed:
+    if disk.total and disk.free < needed and not is_compressed:
         message = f"{folder} has {size(disk.free)} free, and the backup needs {size(needed)}"
         raise refuse(message, "FILE", "free some space, or choose another directory")
 
@@ -58,8 +123,13 @@ def has_content(path: str) -> bool:
 def _is_replaceable(path: str) -> bool:
     if not os.path.isfile(path) or not os.access(path, os.R_OK):
         return False
-    with open(path, "rb") as file:
-        return file.read(len(MAGIC)) in (MAGIC, b"")  # mktemp leaves an empty file
+    with open(path, "rb") as file, contextlib.suppress(BadStream):
+        stream = PlainStream(file)
+        start = b""
+        while len(start) < len(MAGIC) and (data := stream.read(len(MAGIC))):
+            start += data
+        return start.startswith(MAGIC) or not stream.stored  # mktemp leaves an empty file
+    return False
 
 
 def _partial_path(path: str, id: str) -> str:
@@ -71,10 +141,25 @@ def remove_partial(path: str, id: str) -> None:
         os.unlink(_partial_path(path, id))
 
 
-def _create(path: str, id: str) -> BinaryIO:
+class _SparingFile(io.FileIO):
+    """Fails before its disk is full, which would harm the services that share it."""
+
+    _reserve: int | None = None
+
+    def write(self, data: Buffer, /) -> int:
+        disk = shutil.disk_usage(self.name)
+        if self._reserve is None:
+            self._reserve = min(_RESERVE, disk.free // 10)
+        if disk.total and disk.free - memoryview(data).nbytes < self._reserve:
+            raise OSError(errno.ENOSPC, f"the backup would fill the disk, which has only {size(disk.free)} left")
+        return super().write(data)
+
+
+def _create(path: str, id: str, is_compressed: bool) -> BinaryIO:
     if path == PIPE:
         return open(1, "wb", buffering=0, closefd=False)
-    return open(_partial_path(path, id), "xb", buffering=0, opener=partial(os.open, mode=0o600))
+    file_type = _SparingFile if is_compressed else io.FileIO
+    return file_type(_partial_path(path, id), "x", opener=partial(os.open, mode=0o600))
 
 
 def _publish(file: BinaryIO, path: str) -> None:
@@ -92,11 +177,12 @@ def _publish(file: BinaryIO, path: str) -> None:
 
 @contextlib.asynccontextmanager
 async def writing(path: str, id: str) -> AsyncIterator[ArchiveWriter]:
-    """Completes the backup if the block ends without an error. Raises ``BackendError``."""
+    """Completes the backup if the block ends without an error. Compresses it by its name. Raises ``BackendError``."""
     name = "standard output" if path == PIPE else path
+    compressor = compressor_for(path)
     try:
-        with await blocking(partial(_create, path, id), f"Cannot write to {name}") as file:
-            writer = ArchiveWriter(file, name)
+        with await blocking(partial(_create, path, id, compressor is not None), f"Cannot write to {name}") as file:
+            writer = ArchiveWriter(file, name, compressor)
             yield writer
             await writer.end()
             if path != PIPE:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import stat
+from collections.abc import Callable
 from typing import NamedTuple
 
 from backends.nodes.volumes.checksum import pax_records
@@ -14,7 +16,9 @@ _MAX_EXTENDED = 8 << 20
 
 # The fields of a POSIX tar header.
 _NAME = slice(0, 100)
+_MODE = slice(100, 108)
 _SIZE = slice(124, 136)
+_TIME = slice(136, 148)
 _CHECKSUM = slice(148, 156)
 _TYPE = 156
 _LINK_NAME = slice(157, 257)
@@ -27,6 +31,7 @@ _HARD_LINK = ord("1")
 _DIRECTORY = ord("5")
 _EXTENDED = ord("x")
 _SUPPORTED_TYPES = b"0123456"
+_TYPE_BITS = (stat.S_IFREG, stat.S_IFREG, stat.S_IFLNK, stat.S_IFCHR, stat.S_IFBLK, stat.S_IFDIR, stat.S_IFIFO)
 
 
 class BadMember(ValueError):
@@ -39,6 +44,19 @@ class Contents(NamedTuple):
     size: int
     entries: int
     """Not counting the root directory."""
+
+
+class SavedFile(NamedTuple):
+    """A file, directory or link in a backup."""
+
+    path: str
+    """Relative to its volume; empty if a bind mount's source is itself a file. Decoded as ``os.fsdecode`` does."""
+    mode: int
+    """As ``st_mode``, with the type."""
+    size: int
+    modified: float
+    link: str
+    """The target of a symbolic link."""
 
 
 def padded(size: int) -> int:
@@ -66,7 +84,8 @@ def _text(field: bytes) -> bytes:
 class MemberScanner:
     """Accepts only a depth-first walk of ``prefix``, so that no member can be written through a symbolic link."""
 
-    def __init__(self, prefix: str) -> None:
+    def __init__(self, prefix: str, on_file: Callable[[SavedFile], None] | None = None) -> None:
+        self._on_file = on_file
         self.count = 0
         self.ended = False
         self._bytes = 0
@@ -114,9 +133,23 @@ class MemberScanner:
         is_root_directory = self.count == 0 and header[_TYPE] == _DIRECTORY
         if not is_root_directory:
             self._entries += 1
+            if self._on_file is not None:
+                self._on_file(self._file(header, size))
         self._bytes += size
         self.count += 1
         self._extended = {}
+
+    def _file(self, header: bytes, size: int) -> SavedFile:
+        path = b"/".join(self._inside(self._name(header))[len(self._root) :])
+        mode = _TYPE_BITS[header[_TYPE] - _FILE] | stat.S_IMODE(_octal(header[_MODE]))
+        link = self._extended.get(b"linkpath", _text(header[_LINK_NAME])) if stat.S_ISLNK(mode) else b""
+        return SavedFile(
+            path=path.decode(errors="surrogateescape"),
+            mode=mode,
+            size=int(self._extended.get(b"GNU.sparse.realsize", size)),
+            modified=float(self._extended.get(b"mtime") or _octal(header[_TIME])),
+            link=link.decode(errors="surrogateescape"),
+        )
 
     def _name(self, header: bytes) -> bytes:
         pieces = (_text(header[_PREFIX]), _text(header[_NAME]))

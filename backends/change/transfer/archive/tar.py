@@ -14,6 +14,7 @@ from typing import BinaryIO
 
 import msgspec
 
+from backends.change.transfer.archive.compressing import BadStream, Compressor, CutStream, PlainStream
 from backends.change.transfer.archive.manifest import FORMAT, Manifest
 from backends.change.transfer.archive.members import (
     BLOCK,
@@ -34,7 +35,7 @@ _CHUNK = 1 << 20
 _MAX_MANIFEST = 64 << 20
 #: Bytes to read at a time where only the headers matter.
 _HEADERS = 1 << 16
-_COMPRESSORS = {b"\x1f\x8b": "gzip", b"\x28\xb5": "zstd", b"\xfd7": "xz", b"BZ": "bzip2"}
+_OTHER_COMPRESSORS = {b"\xfd7": "xz", b"BZ": "bzip2"}
 
 
 class BadArchive(BackendError):
@@ -49,6 +50,8 @@ async def blocking[T](work: Callable[[], T], failure: str) -> T:
     def run() -> None:
         try:
             result.set_result(work())
+        except BackendError as error:
+            result.set_exception(error)
         except (OSError, ValueError) as error:
             result.set_exception(BackendError(f"{failure}: {getattr(error, 'strerror', None) or error}."))
 
@@ -92,6 +95,7 @@ class _Archive:
         self.file = file
         self.name = name
         self.offset = 0
+        """Bytes of the tar stream so far, uncompressed."""
         self._hash = hashlib.sha256()
         self._buffer = b""
 
@@ -107,6 +111,12 @@ class _Archive:
 
 class ArchiveWriter(_Archive):
     """All methods raise ``BackendError``."""
+
+    def __init__(self, file: BinaryIO, name: str, compressor: Compressor | None = None) -> None:
+        super().__init__(file, name)
+        self.stored = 0
+        """Bytes written to the file. A compressor holds some back until ``end``."""
+        self._compressor = compressor
 
     async def begin(self, manifest: Manifest) -> None:
         content = msgspec.json.format(msgspec.json.encode(manifest)) + b"\n"
@@ -133,26 +143,37 @@ class ArchiveWriter(_Archive):
     async def end(self) -> None:
         """Marks the backup as complete. No reader accepts it before."""
         await self._write(_END)
+        if self._compressor is not None:
+            await blocking(partial(self._store, self._compressor.flush()), f"Cannot write to {self.name}")
 
     async def _write(self, data: bytes) -> None:
         def write() -> None:
-            left = memoryview(self._count(data))
-            while left:
-                written = self.file.write(left)
-                left = left[written:]
+            self._count(data)
+            self._store(self._compressor.compress(data) if self._compressor else data)
 
         await blocking(write, f"Cannot write to {self.name}")
+
+    def _store(self, data: bytes) -> None:
+        left = memoryview(data)
+        while left:
+            written = self.file.write(left)
+            left = left[written:]
+        self.stored += len(data)
 
 
 class ArchiveReader(_Archive):
     """All methods raise ``BadArchive`` and ``BackendError``."""
+
+    def __init__(self, file: BinaryIO, name: str) -> None:
+        super().__init__(file, name)
+        self.stream = PlainStream(file)
 
     async def begin(self) -> Manifest:
         while len(self._buffer) < BLOCK and await self._fill():
             pass
         if not self._buffer:
             raise BadArchive(f"{self.name} is empty.")
-        if tool := _COMPRESSORS.get(self._buffer[:2]):
+        if tool := _OTHER_COMPRESSORS.get(self._buffer[:2]):
             raise BadArchive(f"{self.name} is compressed.", hint=f"Use {tool} -dc FILE | dnet-tui restore --yes -")
         if not MAGIC.startswith(self._buffer[: len(MAGIC)]):
             raise BadArchive(f"{self.name} is not a dnet-tui backup: it does not start with {MANIFEST}.")
@@ -169,9 +190,9 @@ class ArchiveReader(_Archive):
         except (ValueError, TypeError, KeyError, RecursionError, msgspec.MsgspecError) as error:
             raise self._damaged(f"the manifest is invalid ({error})") from error
 
-    async def part(self, path: str) -> AsyncIterator[bytes]:
+    async def part(self, path: str, scanner: MemberScanner | None = None) -> AsyncIterator[bytes]:
         """Yields the next part as a tar stream, which gets its end only if the checksum matches."""
-        scanner = MemberScanner(path)
+        scanner = scanner or MemberScanner(path)
         while not scanner.ended:
             try:
                 count = scanner.scan(self._buffer)
@@ -188,6 +209,8 @@ class ArchiveReader(_Archive):
 
     async def survey(self, paths: Sequence[str]) -> dict[str, Contents]:
         """Adds up each part from its headers, in place of ``part``. Needs a file. Stops at the first damaged part."""
+        if self.stream.codec:
+            return await self._survey_compressed(paths)
 
         def read_all() -> dict[str, Contents]:
             contents = {}
@@ -199,6 +222,22 @@ class ArchiveReader(_Archive):
             return contents
 
         return await blocking(read_all, f"Cannot read {self.name}")
+
+    async def _survey_compressed(self, paths: Sequence[str]) -> dict[str, Contents]:
+        """Compressed content cannot be skipped."""
+        contents = {}
+        with contextlib.suppress(BadArchive):
+            for path in paths:
+                scanner = MemberScanner(path)
+                # As in a plain file, a part counts even if only its checksum is wrong.
+                with contextlib.suppress(BadArchive):
+                    async for _ in self.part(path, scanner):
+                        pass
+                if not scanner.ended or not scanner.count:
+                    break
+                contents[path] = scanner.contents
+            await self.end()
+        return contents
 
     def _survey_part(self, path: str, offset: int) -> tuple[Contents, int]:
         """Also returns the offset of the part's end. Raises ``ValueError``."""
@@ -231,15 +270,26 @@ class ArchiveReader(_Archive):
             raise self._damaged(f"the checksum of {what} does not match")
 
     async def _fill(self) -> bool:
-        data = await blocking(partial(self.file.read, _CHUNK), f"Cannot read {self.name}")
+        data = await blocking(self._read, f"Cannot read {self.name}")
         self._buffer += data
         return bool(data)
+
+    def _read(self) -> bytes:
+        try:
+            return self.stream.read(_CHUNK)
+        except CutStream:
+            raise self._incomplete() from None
+        except BadStream as error:
+            raise self._damaged(f"{self.stream.codec} cannot decompress it ({error})") from error
+
+    def _incomplete(self) -> BadArchive:
+        message = f"{self.name} is incomplete: it ends after {self.stream.stored:,} bytes."
+        return BadArchive(message, hint="The backup failed, or this copy of it was cut off.")
 
     async def _require(self, count: int) -> None:
         while len(self._buffer) < count:
             if not await self._fill():
-                message = f"{self.name} is incomplete: it ends after {self.offset + len(self._buffer):,} bytes."
-                raise BadArchive(message, hint="The backup failed, or this copy of it was cut off.")
+                raise self._incomplete()
 
     async def _take(self, count: int) -> bytes:
         await self._require(count)

@@ -102,7 +102,7 @@ async def test_other_files_are_refused_with_the_cause() -> None:
     for data, cause in {
         b"": "is empty",
         VOLUME: "not a dnet-tui backup",
-        b"\x1f\x8b\x08": "is compressed",
+        b"\xfd7zXZ": "is compressed",
         await written() * 2: "other data follows",
         await written(replace(MANIFEST, format=2)): "newer format 2",
         await written(replace(MANIFEST, parts=(replace(PART, path="volumes/.."),))): "manifest is invalid",
