@@ -21,7 +21,14 @@ from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer import old_tasks
 from backends.change.transfer.old_tasks import STOP_MARGIN
 from backends.change.transfer.passing_writers import node_time, writers_since
-from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
+from backends.change.transfer.users import (
+    DataUsers,
+    ServiceUser,
+    active_containers,
+    is_reproducible,
+    owner_name,
+    placed,
+)
 from backends.model import STOPPED_LABEL, Container
 from backends.model.spec import Spec, forced, nested, replicas
 from backends.state.data.advice import can_leave_data
@@ -60,7 +67,7 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
     for node_id in {place.node for place in users.places}:
         run.observed[node_id] = await node_time(await run.cluster.engine_at(node_id))
     for node_id, exited in running:
-        await warn_if_killed(run, exited.service_name or exited.name, node_id, exited.id)
+        await warn_if_killed(run, owner_name(exited), node_id, exited.id)
 
 
 async def warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_id: str) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from backends.change.steps import inspect, query
@@ -19,12 +19,17 @@ async def node_time(engine: Engine) -> str:
     return f"{now:.9f}"
 
 
-async def writers_since(engine: Engine, since: str, places: Sequence[Place]) -> list[str]:
-    """Returns their names. The engine keeps only its latest events, and no bind mount of a removed container."""
+async def writers_since(
+    engine: Engine, since: str, places: Sequence[Place], until: str = "", known: Collection[str] = ()
+) -> list[str]:
+    """Returns their names, except for the ``known`` IDs.
+
+    The engine keeps only its latest events, and no bind mount of a removed container.
+    """
     volumes = {place.name for place in places if place.kind == "volume"}
     started_names = {}
     volume_writer_ids = set()
-    for event in await _events_since(engine, since):
+    for event in await _events(engine, since, until or await node_time(engine)):
         actor_id = nested(event, "Actor", "ID")
         attributes = nested(event, "Actor", "Attributes") or {}
         if event["Type"] == "container" and event["Action"] == "start" and HELPER not in attributes:
@@ -33,13 +38,22 @@ async def writers_since(engine: Engine, since: str, places: Sequence[Place]) -> 
             volume_writer_ids.add(attributes.get("container"))
     writers = []
     for container_id, name in started_names.items():
+        if container_id in known:
+            continue
         if container_id in volume_writer_ids or await _writes(engine, container_id, places):
             writers.append(name)
     return sorted(writers)
 
 
-async def _events_since(engine: Engine, since: str) -> list[Any]:
-    period = query(since=since, until=await node_time(engine))
+async def unpaused_between(engine: Engine, since: str, until: str, container_ids: Collection[str]) -> list[str]:
+    """Returns the names of those containers that were unpaused or started."""
+    events = (event for event in await _events(engine, since, until) if event["Action"] in ("unpause", "start"))
+    actors = (event["Actor"] for event in events)
+    return sorted({nested(actor, "Attributes", "name") for actor in actors if actor["ID"] in container_ids})
+
+
+async def _events(engine: Engine, since: str, until: str) -> list[Any]:
+    period = query(since=since, until=until)
     response = await engine.call("GET", f"/events{period}")
     if isinstance(response, list):
         return response

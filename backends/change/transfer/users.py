@@ -129,6 +129,10 @@ async def active_containers(engine: Engine, node_id: str, users: DataUsers) -> l
     ]
 
 
+def owner_name(container: Container) -> str:
+    return container.service_name or container.name
+
+
 def _is_helper(container: Container) -> bool:
     return container.name.startswith("dnet-tui-") and not container.service_id
 

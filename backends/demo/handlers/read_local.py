@@ -31,6 +31,8 @@ def containers(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("GET", "/containers/{id}/json")
 def container(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
+    if "Mounts" in (helper := api.host.helpers.get(ref, {})):
+        return json_response({"Mounts": helper["Mounts"]})
     return json_response(api.world.find_container(api.host, ref))
 
 

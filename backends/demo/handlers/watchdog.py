@@ -7,7 +7,9 @@ import struct
 
 from backends.demo.api import Api
 from backends.demo.engine_json import Obj, hex_id
+from backends.demo.handlers.copier import CopierProgram
 from backends.demo.http import Hijack, HttpRequest, HttpResponse, head, json_response
+from backends.nodes.volumes import copier
 
 
 class Program:
@@ -24,7 +26,12 @@ class Program:
 def create(api: Api, request: HttpRequest, body: Obj) -> HttpResponse:
     """Creates a watchdog. It is not listed among the containers."""
     id = hex_id(request.query["name"])
+    job, *arguments = body["Entrypoint"][4:]
     api.host.helpers[id] = {"program": Program()}
+    if job == copier.JOB:
+        folder = f"/var/lib/docker/volumes/{id}/_data"
+        program = CopierProgram(api.world, api.host, body["HostConfig"]["Mounts"], arguments, folder)
+        api.host.helpers[id] = {"program": program, "Mounts": [{"Source": folder, "Destination": copier.COPIES}]}
     return json_response({"Id": id, "Warnings": []}, 201)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -10,22 +11,25 @@ from msgspec import structs
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
+from backends.change.effects import Action, PredictedEffect
 from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import Remaining
 from backends.change.service.check import checked_service
-from backends.change.steps import Compiled
+from backends.change.steps import ApiCall, Compiled, segment
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.archive.earlier import EarlierBackup, read_earlier
-from backends.change.transfer.archive.files import PIPE, check_output, resolved
+from backends.change.transfer.archive.files import PIPE, check_output
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
-from backends.change.transfer.backup import selection
+from backends.change.transfer.backup import keeping, selection
 from backends.change.transfer.backup.comparing import (
     objections_to_plan,
     refusal,
     replacement_warning,
 )
+from backends.change.transfer.backup.copying import NodeCopy, Writer, find_writers, owners, plan_copies, to_pause
+from backends.change.transfer.backup.label_commands import as_planned, find_commands, skipped_warnings
 from backends.change.transfer.backup.objects import with_objects
 from backends.change.transfer.backup.saving import BackupState
 from backends.change.transfer.requests import Backup
@@ -44,6 +48,7 @@ from backends.model import Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import estimate_seconds
+from backends.nodes.watchdog import PATIENCE
 from backends.state.data.stores import store
 from backends.state.slots import has_finished
 from backends.util.processes import operator
@@ -51,10 +56,14 @@ from backends.util.wording import duration, listing, plural, size
 
 
 async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
-    file = resolved(request.file, env)
+    live = request.options.flag("live")
+    pauses = request.options.flag("pause")
+    if live and pauses:
+        raise refuse("--pause and --live exclude each other", "live", "use --pause for a consistent copy")
+    target, file = keeping.target_of(request, env)
     check_output(file)
     kind, members = await selection.subject_of(request, inspector, cluster)
-    manifest = Manifest(kind=kind, name=request.name, user=operator(), live=request.options.flag("live"))
+    manifest = Manifest(kind=kind, name=request.name, user=operator(), live=live, paused=pauses)
     earlier = await read_earlier(file, manifest)  # may take long, so the specs and tasks are read afterwards
     manifest, services = await _with_services(manifest, members, inspector, cluster)
     source = request.options.text("from")
@@ -67,24 +76,60 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
         warnings += await _check_plan(request, earlier, manifest, inspector, cluster)
     check_output(file, needed=sum(part.measurement.stream_bytes for part in manifest.parts))
 
-    users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
-    if not manifest.live:
-        users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
+    if unasked := selection.unasked_nodes(manifest.parts, inspector.snapshot):
+        warnings.append(f"{listing(unasked)} could not be asked for another copy of {manifest.name}.")
+
+    users = await _users(manifest, inspector, cluster)
     stops, starts = await planned_steps(request, users, inspector)
     warnings += await downtime_warnings(users, inspector)
     await check_anonymous(stops, inspector.snapshot, cluster)
+    snapshot = inspector.snapshot
+    commands = as_planned(await find_commands(users.places, cluster, snapshot))
+    warnings += skipped_warnings(services, commands)
+    writers = await find_writers(users.places, cluster) if pauses else ()
+    copies = await plan_copies(manifest.parts, to_pause(writers), cluster, snapshot) if writers or users.names else ()
     state = BackupState(
         phase="writing the backup",
-        locks=users.locks,
+        locks=(*users.locks, *(f"pause of {name}" for name in owners(writers))),
         nodes=tuple({user.node for user in users.containers}),
-        guarded=guarded_nodes(users, inspector.snapshot) if users.names else (),
+        guarded=guarded_nodes(users, snapshot) if users.names else (),
         file=file,
         users=users,
         depends_on=await read_depends_on(users, inspector),
+        commands=commands,
+        writers=tuple(to_pause(writers)),
+        copies=copies,
+        surplus=tuple(await keeping.surplus(request, file, manifest)),
     )
-    steps = (*stops, helper_step(), *starts)
-    request = replace(request, file=file, manifest=manifest, earlier=earlier)
+    pausing = _pause_steps(state.writers, Action.PAUSE, snapshot)
+    unpausing = _pause_steps(state.writers, Action.UNPAUSE, snapshot)
+    steps = (*stops, *pausing, helper_step(), *unpausing, *starts)
+    request = replace(request, file=target, manifest=_in_reading_order(manifest, copies), earlier=earlier)
     return Compiled(request, steps, tuple(warnings), procedure=state)
+
+
+async def _users(manifest: Manifest, inspector: Inspector, cluster: Cluster) -> DataUsers:
+    """Returns the places of the data, with the users that must stop."""
+    places = [Place(part.node, part.kind, part.name) for part in manifest.parts]
+    if manifest.live:
+        return DataUsers(places=tuple(places))
+    if manifest.paused:
+        _, places = selection.known_uses(places, inspector.snapshot, writers_only=True)
+        return DataUsers(places=tuple(places))
+    return await selection.users_of(places, inspector, cluster, writers_only=True)
+
+
+def _in_reading_order(manifest: Manifest, copies: Sequence[NodeCopy]) -> Manifest:
+    """The parts without a copy come first, because the writers wait for them."""
+    copied = {copy.node for copy in copies if not copy.obstacle}
+    return structs.replace(manifest, parts=tuple(sorted(manifest.parts, key=lambda part: part.node in copied)))
+
+
+def _pause_steps(writers: Sequence[Writer], action: Action, snapshot: Snapshot) -> Iterator[ApiCall]:
+    for writer in writers:
+        node = snapshot.node_name(writer.node)
+        effect = PredictedEffect(action, "container", writer.name, writer.id, node)
+        yield ApiCall("POST", f"/containers/{segment(writer.id)}/{action}", effects=(effect,))
 
 
 async def _with_services(
@@ -200,18 +245,48 @@ def plan(request: Backup, snapshot: Snapshot, compiled: Compiled | None) -> Plan
     state = compiled.state(BackupState) if compiled else None
     if state is None or manifest is None:
         return PlanSummary(title, ())
-    main = [f"Writes the {manifest.kind} {manifest.name} to {_name(request.file)}: {manifest.contents}."]
+    main = [f"Writes the {manifest.kind} {manifest.name} to {_name(state.file)}: {manifest.contents}."]
+    seconds = duration(_seconds_held(manifest, state.copies))
     if names := state.users.names:
-        seconds = sum(estimate_seconds(part.measurement, verified=False) for part in manifest.parts)
-        main.append(f"Stops {listing(names, 8)} for about {duration(seconds)}, plus the time to stop and start.")
-    facts = tuple(_facts(manifest, state.users, snapshot))
-    return PlanSummary(title, tuple(main), action="Back up", cautions=manifest.cautions, facts=facts)
+        main.append(f"Stops {listing(names, 8)} for about {seconds}, plus the time to stop and start.")
+    if names := owners(state.writers):
+        main.append(f"Pauses {listing(names, 8)} for about {seconds}. Connections stay open, and nothing restarts.")
+    cautions = (*manifest.cautions, *_long_waits(state))
+    facts = tuple(_facts(request, manifest, state, snapshot))
+    return PlanSummary(title, tuple(main), action="Back up", cautions=cautions, facts=facts)
 
 
-def _facts(manifest: Manifest, users: DataUsers, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
+def _seconds_held(manifest: Manifest, copies: Sequence[NodeCopy]) -> float:
+    """The nodes copy side by side. The parts without a copy are then read one by one."""
+    copied = {copy.node for copy in copies if not copy.obstacle}
+    in_place = (part for part in manifest.parts if part.node not in copied)
+    reading = sum(estimate_seconds(part.measurement, verified=False) for part in in_place)
+    return max((copy.seconds for copy in copies), default=0.0) + reading
+
+
+def _long_waits(state: BackupState) -> Iterator[str]:
+    held = "paused" if state.writers else "stopped"
+    for copy in state.copies:
+        if copy.obstacle:
+            yield f"{copy.obstacle}. The writers stay {held} for the whole transfer, however slow its receiver is."
+
+
+def _facts(request: Backup, manifest: Manifest, state: BackupState, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
     for part in manifest.parts:
         yield part.kind, f"{part.name} on {snapshot.node_name(part.node)}, {size(part.size)}"
-    yield from downtime_facts(users, snapshot)
+    for command in state.commands:
+        yield "first runs", f"in {command.owner}: {command.text}"
+    for copy in state.copies:
+        if not copy.obstacle:
+            method = "shares its blocks with the data (reflink)" if copy.is_cloned else f"takes {size(copy.size)}"
+            yield "copy", f"on {snapshot.node_name(copy.node)} until the transfer ends; {method}"
+    if state.writers:
+        yield "if killed", f"the node unpauses them by itself within {PATIENCE} s"
+    yield from downtime_facts(state.users, snapshot)
+    if state.surplus:
+        names = listing([os.path.basename(path) for path in state.surplus], 8)
+        condition = "" if request.options.flag("replace") else ", unless it is far worse"
+        yield "removes", f"{names}, once the new backup is verified{condition}"
     if manifest.services:
         counts = f"{plural(len(manifest.networks), 'network')}, {plural(len(manifest.configs), 'config')}"
         yield "includes", f"{counts} and all environment variables, unencrypted"
@@ -224,5 +299,10 @@ def _name(file: str) -> str:
 
 
 def remaining(state: BackupState, undo: bool) -> Remaining:
-    starts = f"Starts {listing(state.users.names, 8)} again. " if state.users.names else ""
-    return Remaining((f"{starts}Removes any partial file; a backup cannot be resumed.",), restart_effects(state.users))
+    sentences = []
+    if state.users.names:
+        sentences.append(f"Starts {listing(state.users.names, 8)} again.")
+    if state.paused:
+        sentences.append(f"Unpauses {listing(owners(state.paused), 8)}, if still paused.")
+    sentences.append("Removes any partial file; a backup cannot be resumed.")
+    return Remaining((" ".join(sentences),), restart_effects(state.users))

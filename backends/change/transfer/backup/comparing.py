@@ -59,7 +59,7 @@ def objections_to_copy(
 
 def refusal(earlier: EarlierBackup, objections: Sequence[str], new: Manifest, snapshot: Snapshot) -> BadCommand:
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(earlier.created))
-    message = f"{earlier.path} is kept, because a new backup would be worse than that of {when}: {_joined(objections)}"
+    message = f"{earlier.path} is kept, because a new backup would be worse than that of {when}: {joined(objections)}"
     if any(_is_displaced(part, snapshot) for part in _all_parts(new)):
         hint = "choose a copy with dnet-tui why SERVICE; --replace accepts the new one for this backup only"
     else:
@@ -68,10 +68,10 @@ def refusal(earlier: EarlierBackup, objections: Sequence[str], new: Manifest, sn
 
 
 def replacement_warning(earlier: EarlierBackup, objections: Sequence[str]) -> str:
-    return f"Replaces {earlier.path}, although {_joined(objections)}."
+    return f"Replaces {earlier.path}, although {joined(objections)}."
 
 
-def _joined(objections: Sequence[str]) -> str:
+def joined(objections: Sequence[str]) -> str:
     texts = list(dict.fromkeys(objections))
     if len(texts) > _SHOWN:
         texts[_SHOWN:] = [f"{len(texts) - _SHOWN} more"]

@@ -23,7 +23,7 @@ from backends.nodes.volumes.data import NodeData
 from backends.state.constraints import matching_nodes
 from backends.state.data.current import copies_to_read, is_spread
 from backends.state.data.mounts import store_name
-from backends.state.data.stores import Stray, store, stores_of
+from backends.state.data.stores import DataStore, Stray, store, stores_of
 from backends.state.data.uses import uses_of
 from backends.state.exits import keeps_running
 from backends.state.fold.fold import fold
@@ -69,7 +69,7 @@ async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) ->
         volumes.add(name)
     unread_nodes: set[str] = set()
     if not matches and name not in volumes:
-        unread_nodes = await _read_all_nodes(inspector, cluster)
+        unread_nodes = await _read_reachable(inspector, cluster, _possible_nodes((), inspector.snapshot))
     volumes |= {volume.name for volume in inspector.snapshot.volumes.values()}
 
     members = [service for group in matches.values() for service in group]
@@ -94,9 +94,8 @@ def _stack_or_service(name: str, wanted_type: str, services: Collection[Service]
     return {kind: members for kind, members in candidates.items() if members and wanted_type in ("", kind)}
 
 
-async def _read_all_nodes(inspector: Inspector, cluster: Cluster) -> set[str]:
+async def _read_reachable(inspector: Inspector, cluster: Cluster, ids: Sequence[str]) -> set[str]:
     """Returns the IDs of the nodes that could not be read."""
-    ids = list(inspector.snapshot.nodes) or [inspector.snapshot.node_id]
     errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
     return {id for id, error in zip(ids, errors, strict=True) if error}
 
@@ -183,8 +182,8 @@ async def source_nodes(
     data = store(inspector.snapshot, name)
     known = copies_to_read(data, users, inspector.snapshot)
     is_located = users and known and any(copy.in_use for copy in data.copies)
-    searched = [] if is_located else _possible_nodes(users, inspector.snapshot)
-    await read_nodes(inspector, cluster, searched or known)
+    await read_nodes(inspector, cluster, known)
+    searched = [] if is_located else await _search(name, users, inspector, cluster)
 
     snapshot = inspector.snapshot
     data = store(snapshot, name)
@@ -200,6 +199,32 @@ async def source_nodes(
             message = f"{listing([snapshot.node_name(id) for id in nodes])} have a copy of {name}, and none is in use"
             raise refuse(message, "from", "choose one with --from NODE")
     return nodes[:1] if data.sharing == "shared" else nodes
+
+
+async def _search(name: str, users: Sequence[Service], inspector: Inspector, cluster: Cluster) -> list[str]:
+    """Reads the nodes that may have a copy, and returns their IDs. Leaves out an unreachable one if that is safe."""
+    possible = _possible_nodes(users, inspector.snapshot)
+    unread = await _read_reachable(inspector, cluster, possible)
+    data = store(inspector.snapshot, name)
+    if not _can_do_without(unread, data, users, inspector.snapshot):
+        await read_nodes(inspector, cluster, unread)  # which raises, and lets the UI offer a way to connect
+        return possible
+    return [id for id in possible if id not in unread]
+
+
+def _can_do_without(unread: set[str], data: DataStore, users: Sequence[Service], snapshot: Snapshot) -> bool:
+    """Whether the right copy is on another node. A service that has left no trace may have run anywhere."""
+    if any(copy.node_id in unread for copy in data.copies if data.state_of(copy) != "old"):
+        return False
+    if users:
+        return not any(map(is_spread, users)) and data.has_history and bool(copies_to_read(data, users, snapshot))
+    return bool(data.copies)
+
+
+def unasked_nodes(parts: Sequence[BackupPart], snapshot: Snapshot) -> list[str]:
+    """Returns the names of the nodes that may have a copy of a volume that no service accounts for."""
+    stores = (store(snapshot, part.name) for part in parts if part.kind == "volume" and not part.users)
+    return sorted({snapshot.node_name(id) for data in stores for id in data.unknown})
 
 
 def _possible_nodes(users: Sequence[Service], snapshot: Snapshot) -> list[str]:
@@ -228,9 +253,14 @@ async def users_of(
     places: Iterable[Place], inspector: Inspector, cluster: Cluster, *also: Service, writers_only: bool = False
 ) -> DataUsers:
     """Like ``find_users``, but includes the other nodes of shared storage, and services that are between two tasks."""
-    snapshot = inspector.snapshot
+    services, all_places = known_uses(places, inspector.snapshot, writers_only=writers_only)
+    return await find_users(inspector, cluster, [*also, *services], all_places, writers_only=writers_only)
+
+
+def known_uses(places: Iterable[Place], snapshot: Snapshot, *, writers_only: bool) -> tuple[list[Service], list[Place]]:
+    """Returns the services on the data, and its places on all nodes that use it. Raises ``BadCommand``."""
     all_places = set(places)
-    services = list(also)
+    services: list[Service] = []
     for place in sorted(all_places):
         data = store(snapshot, place.name)
         for service in data.services:  # a held one has no task, and its data may be half restored
@@ -244,4 +274,4 @@ async def users_of(
                 services += [service for service in data.services if service.id == use.service_id]
                 if use.running:
                     all_places.add(Place(use.node_id, place.kind, place.name))
-    return await find_users(inspector, cluster, services, all_places, writers_only=writers_only)
+    return services, sorted(all_places)

@@ -1,0 +1,142 @@
+"""Names the backups in a directory by their time, and removes the oldest ones for ``--keep``."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import time
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.transfer.archive.earlier import read_earlier
+from backends.change.transfer.archive.files import PIPE, reading, resolved
+from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.archive.members import Contents
+from backends.change.transfer.archive.tar import BadArchive
+from backends.change.transfer.archive.verifying import verify_file
+from backends.change.transfer.backup.comparing import joined, objections_to_copy, objections_to_plan
+from backends.change.transfer.requests import Backup
+from backends.model import Snapshot
+from backends.util.errors import BackendError
+
+_SUFFIXES = {"": ".tar", "gzip": ".tar.gz", "zstd": ".tar.zst"}
+_TIME = "%Y%m%dT%H%M%SZ"
+
+
+@dataclass(frozen=True, slots=True)
+class NewBackup:
+    file: str
+    manifest: Manifest
+    archived: Mapping[str, Contents]
+    """What each part holds, by its path."""
+    size: int
+    """Before any compression."""
+
+
+def target_of(request: Backup, env: CommandEnvironment) -> tuple[str, str]:
+    """Returns the request's file or directory as a real path, and the file to write. Raises ``BadCommand``."""
+    target = resolved(request.file, env)
+    if request.value("keep") == 0:
+        raise refuse("--keep 0 would remove the new backup too", "keep", "use 1 or more, or omit it to keep all")
+    if target != PIPE and os.path.isdir(target):
+        return target, next(path for path in _new_paths(request, target) if not os.path.lexists(path))
+    for flag in ("keep", "compress"):
+        if request.options.text(flag):
+            hint = f"name an existing directory, or omit --{flag}"
+            raise refuse(f"--{flag} is for a directory, and {request.file} is none", flag, hint)
+    if request.file.endswith("/") and not os.path.exists(target):
+        raise refuse(f"The directory {target} does not exist", "FILE", "create it first")
+    return target, target
+
+
+def _stem(name: str) -> str:
+    return re.sub(r"^\W|[^\w.@-]", "_", name.lstrip("/"), flags=re.ASCII)[:200]
+
+
+def _new_paths(request: Backup, directory: str) -> Iterator[str]:
+    """Yields the path for this second, and then those for the next ones."""
+    suffix = _SUFFIXES[request.options.text("compress")]
+    moment = time.time()
+    while True:
+        yield os.path.join(directory, f"{_stem(request.name)}-{time.strftime(_TIME, time.gmtime(moment))}{suffix}")
+        moment += 1
+
+
+async def surplus(request: Backup, file: str, new: Manifest) -> list[str]:
+    """Returns the paths of the oldest backups of the same thing, which ``--keep`` has no place for beside ``file``."""
+    keep = request.value("keep")
+    if not keep:
+        return []
+    directory = os.path.dirname(file)
+    pattern = re.compile(rf"{re.escape(_stem(request.name))}-\d{{8}}T\d{{6}}Z\.tar(\.gz|\.zst)?")
+    paths = [entry.path for entry in _entries(directory) if pattern.fullmatch(entry.name) and not entry.is_symlink()]
+    earlier = [path for path in paths if path != file and await _is_same_series(path, request, new)]
+    return earlier[: max(0, len(earlier) - (keep - 1))]
+
+
+def _entries(directory: str) -> list[os.DirEntry[str]]:
+    try:
+        return sorted(os.scandir(directory), key=lambda entry: entry.name)
+    except OSError as error:
+        raise BackendError(f"Cannot list {directory}: {error.strerror}.") from error
+
+
+async def _is_same_series(path: str, request: Backup, new: Manifest) -> bool:
+    """Another swarm may have a stack of the same name, and write to the same network mount."""
+    try:
+        with reading(path) as archive:
+            old = await archive.begin()
+    except BackendError, BadCommand, OSError:
+        return False
+    if request.options.text("from") and {part.node for part in old.parts} != {part.node for part in new.parts}:
+        return False
+    is_same_cluster = not set(old.nodes.items()).isdisjoint(new.nodes.items())
+    return is_same_cluster and (old.kind, old.name) == (new.kind, new.name)
+
+
+async def verify_new(file: str) -> None:
+    """Reads a new backup from the disk, and removes it if it is damaged. Raises ``BackendError``."""
+    _drop_from_cache(file)
+    try:
+        await verify_file(file)
+    except BadArchive as error:
+        os.unlink(file)
+        raise BackendError(f"{error} It was removed, and all earlier backups are kept.") from error
+
+
+def _drop_from_cache(file: str) -> None:
+    with contextlib.suppress(OSError, AttributeError), open(file, "rb") as opened:  # macOS lacks the call
+        os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+async def remove_surplus(
+    request: Backup, new: NewBackup, planned: Collection[str], snapshot: Snapshot
+) -> tuple[int, list[str]]:
+    """Removes the ``planned`` paths that are still surplus. Returns their number, and a warning for each other one."""
+    try:
+        paths = [path for path in await surplus(request, new.file, new.manifest) if path in planned]
+    except BackendError as error:
+        return 0, [str(error)]
+    warnings = []
+    for path in paths:
+        try:
+            if not request.options.flag("replace") and (objections := await _objections(path, new, snapshot)):
+                advice = "If that is intended, remove it, or add --replace once"
+                warnings.append(f"{path} is kept, because the new backup is worse: {joined(objections)}. {advice}.")
+            else:
+                os.unlink(path)
+        except (BadCommand, OSError) as error:
+            warnings.append(f"{path} was not removed: {getattr(error, 'strerror', None) or error}.")
+    return len(paths) - len(warnings), warnings
+
+
+async def _objections(path: str, new: NewBackup, snapshot: Snapshot) -> list[str]:
+    """Each earlier backup is compared by itself, so that a run of bad nights cannot push out the last good one."""
+    earlier = await read_earlier(path, new.manifest)
+    if earlier is None:
+        return []
+    objections = objections_to_plan(earlier, new.manifest, snapshot)
+    return objections or objections_to_copy(earlier, new.manifest, new.archived, new.size, snapshot)

@@ -1,0 +1,180 @@
+"""Pauses the writers of some data on one node, and copies the data there, so that they need not wait for a transfer.
+
+One watchdog does both. However it ends, it first unpauses the writers. The copies lie in its anonymous volume, which
+the engine removes with it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from backends.model.api import Engine, Json
+from backends.model.relay import HELPER
+from backends.nodes.volumes.container import isolation
+from backends.nodes.volumes.data import NodeData
+from backends.nodes.volumes.measurement import Measurement
+from backends.nodes.watchdog import DOCKER_SOCKET, Watchdog
+from backends.util.errors import BackendError
+
+JOB = "copier"
+SOURCES = "/v"
+COPIES = "/copies"
+#: Bytes that a copy must leave free for the running services. They also keep a tenth of the data's size.
+_RESERVE = 256 << 20
+#: Rates per second of a modest SSD, for estimates.
+_COPY_BYTES, _COPY_ENTRIES = 200e6, 5000
+_PAUSE_SECONDS = 1.0
+
+_PROGRAM = r"""
+writers=$*
+clock() { date +%s.%N; }
+# Any write, rename or removal changes a ctime.
+fingerprint() { find /v -mindepth 1 -printf '%p %s %C@\n' 2>&1 | cksum; }
+unpause() { timeout 10 docker unpause $writers >/dev/null; }
+
+on_start() {
+    [ -z "$writers" ] || docker container inspect $writers >/dev/null ||
+        { echo 'the node needs the docker command, and its engine at /var/run/docker.sock'; return 1; }
+    stat -f --printf '%a %S %c %d' /copies || return
+    for source in /v/*; do
+        file=$(find $source -type f -size +0 -print -quit 2>/dev/null)
+        if cp --reflink=always "$file" /copies/probe 2>/dev/null; then printf ' 1'; else printf ' 0'; fi
+        rm -f /copies/probe
+    done
+    [ -n "$writers" ] || patience=60
+}
+on_p() { clock; paused=1; timeout 10 docker pause $writers >/dev/null; }
+on_F() { fingerprint >/tmp/before; }
+on_C() { cp -a --reflink=auto /v/. /copies || { rm -rf /copies/*; return 1; }; }
+on_V() { [ "$(fingerprint)" = "$(cat /tmp/before)" ] || echo changed; }
+on_u() { clock; unpause || return; clock; paused= patience=60; }
+on_k() { :; }
+# The engine may still be carrying out a pause that has timed out.
+on_end() {
+    for attempt in 1 2 3; do
+        [ -z "$paused" ] || unpause || { sleep 1; continue; }
+        return
+    done
+} 2>/dev/null
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class CopySpace:
+    """The file system on which Docker keeps its volumes."""
+
+    free: int
+    free_entries: int | None
+    clones: tuple[bool, ...]
+    """For each source, whether a copy shares its blocks (a reflink)."""
+
+    def needed(self, sources: Sequence[Measurement]) -> int:
+        spare = _RESERVE + sum(source.needed for source in sources) // 10
+        return spare + sum(source.needed for source in self._not_cloned(sources))
+
+    def fits(self, sources: Sequence[Measurement]) -> bool:
+        entries = sum(source.entries for source in sources)
+        has_inodes = self.free_entries is None or self.free_entries > entries * 1.1
+        return has_inodes and self.free >= self.needed(sources)
+
+    def seconds(self, sources: Sequence[Measurement]) -> float:
+        """Estimates how long the copy takes. The disk is not measured."""
+        copied_bytes = sum(source.bytes for source in self._not_cloned(sources))
+        entries = sum(source.entries for source in sources)
+        return _PAUSE_SECONDS + copied_bytes / _COPY_BYTES + entries / _COPY_ENTRIES
+
+    def _not_cloned(self, sources: Sequence[Measurement]) -> list[Measurement]:
+        return [source for source, is_cloned in zip(sources, self.clones, strict=True) if not is_cloned]
+
+
+@dataclass(frozen=True, slots=True)
+class Pause:
+    """Unix times by the node's clock."""
+
+    start: float
+    last_paused: float
+    """Just before the writers were unpaused."""
+    end: float
+
+
+class Copier:
+    """``node`` is the node's name, for messages. Methods raise ``BackendError``."""
+
+    def __init__(self, engine: Engine, node: str, watchdog: Watchdog) -> None:
+        self.engine = engine
+        self.node = node
+        self._watchdog = watchdog
+        self._paused_at = 0.0
+        blocks, block_size, inodes, free_inodes, *clones = map(int, watchdog.greeting.split())
+        self.space = CopySpace(blocks * block_size, free_inodes if inodes else None, tuple(map(bool, clones)))
+
+    @classmethod
+    async def start(cls, engine: Engine, node: str, sources: Sequence[str], writer_ids: Sequence[str]) -> Copier:
+        """``sources`` are volumes or host paths. Pauses nothing yet. Call ``close`` afterwards."""
+        mounts: list[Json] = [{"Type": "volume", "Target": COPIES, "VolumeOptions": {"Labels": {HELPER: "1"}}}]
+        for index, source in enumerate(sources):
+            mount = await NodeData(engine, source, node).read_only_mount()
+            mounts.append({**mount, "Target": f"{SOURCES}/{_folder(index)}"})
+        if writer_ids:
+            mounts.append(DOCKER_SOCKET)
+        host = {**isolation(writes=True), "Mounts": mounts}
+        with _explained("start the helper container that pauses and copies", node):
+            return cls(engine, node, await Watchdog.start(engine, JOB, _PROGRAM, writer_ids, host))
+
+    async def pause(self) -> None:
+        with _explained("pause the writers", self.node):
+            self._paused_at = float((await self._watchdog.ask("p")).split()[0])
+
+    async def remember_files(self) -> None:
+        """Call it before the data is copied or read."""
+        with _explained("list the files", self.node):
+            await self._watchdog.ask("F")
+
+    async def copy(self) -> None:
+        """A failed copy is removed at once."""
+        with _explained("copy the data", self.node):
+            await self._watchdog.ask("C")
+
+    async def check_unchanged(self) -> None:
+        """Raises if any program, in a container or not, has changed a file since ``remember_files``."""
+        with _explained("copy the data", self.node):
+            if await self._watchdog.ask("V"):
+                raise BackendError("something else wrote to it meanwhile")
+
+    async def unpause(self) -> Pause:
+        """Also raises if a writer is no longer paused, or if the node has unpaused them by itself."""
+        with _explained("confirm that the writers stayed paused", self.node):
+            times = (await self._watchdog.ask("u")).split()
+        return Pause(self._paused_at, float(times[0]), float(times[-1]))
+
+    async def copy_of(self, index: int) -> str:
+        """Returns the host path of a source's copy. A reader that mounted the volume would keep it from removal."""
+        details: Any = await self.engine.call("GET", f"/containers/{self._watchdog.container_id}/json")
+        (volume,) = (mount["Source"] for mount in details["Mounts"] if mount["Destination"] == COPIES)
+        return f"{volume}/{_folder(index)}"
+
+    async def check_kept(self) -> None:
+        """Raises if the copies may have been removed. Call it after reading one."""
+        with _explained("keep the copy", self.node):
+            await self._watchdog.ask("k")
+
+    async def close(self) -> None:
+        """Unpauses the writers, if the node can be reached, and removes the copies. Never raises."""
+        await self._watchdog.close()
+
+
+def _folder(index: int) -> str:
+    """Returns a name that the shell sorts by number."""
+    return f"{index:04}"
+
+
+@contextlib.contextmanager
+def _explained(action: str, node: str) -> Iterator[None]:
+    try:
+        yield
+    except BackendError as error:
+        error.args = (f"Cannot {action} on {node}: {str(error).rstrip('.')}.",)
+        raise
