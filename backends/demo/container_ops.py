@@ -98,24 +98,34 @@ def pause(world: World, host: FakeHost, container: Obj, *, on: bool) -> None:
     if not on and not state["Paused"]:
         raise HttpError(500, f"Container {container['Id']} is not paused")
     state.update(Status="paused" if on else "running", Paused=on)
+    if on and (health := state.get("Health")):
+        if health["Status"] == "healthy" and not health["Log"]:  # scenes leave out the check that has passed
+            health["Log"] = [_passed_check(world)]
+        health["Status"] = "unhealthy"  # without an event, and until a check passes
     world.emit_container(host, container, "pause" if on else "unpause")
+
+
+def _passed_check(world: World) -> Obj:
+    return {"Start": world.stamp(0.2), "End": world.stamp(), "ExitCode": 0, "Output": "ok"}
 
 
 def mark_healthy(world: World, host: FakeHost, container: Obj) -> None:
     """Logs a passed health check, and emits ``health_status``."""
     log = (container["State"].get("Health") or {}).get("Log", [])
-    probe = {"Start": world.stamp(0.2), "End": world.stamp(), "ExitCode": 0, "Output": "ok"}
-    container["State"]["Health"] = {"Status": "healthy", "FailingStreak": 0, "Log": [*log, probe][-5:]}
+    container["State"]["Health"] = {"Status": "healthy", "FailingStreak": 0, "Log": [*log, _passed_check(world)][-5:]}
     world.emit_container(host, container, "health_status: healthy")
 
 
 def probe(world: World, host: FakeHost, container: Obj) -> None:
-    """Emits the exec events of one health check run, without changing the container's health status."""
+    """Emits the exec events of one health check run. It changes the health status only after a pause."""
     command = " ".join((container["Config"].get("Healthcheck") or {}).get("Test", ["CMD", "true"])[1:])
     key = hex_id(f"exec/{container['Id']}/{world.index}/{world.random.random()}")
     world.emit_container(host, container, f"exec_create: {command}", execID=key)
     world.emit_container(host, container, f"exec_start: {command}", execID=key)
     world.emit_container(host, container, "exec_die", execID=key, exitCode="0")
+    health = container["State"].get("Health") or {}
+    if health.get("Status") == "unhealthy" and not health["FailingStreak"]:
+        mark_healthy(world, host, container)
 
 
 def connect(world: World, host: FakeHost, network: Obj, container: Obj, settings: Obj) -> None:

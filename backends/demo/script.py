@@ -94,7 +94,9 @@ class DemoActivity:
     def probes(self) -> None:
         """Emits the exec events of routine health checks, which the UI's event list should hide."""
         for host in self.world.hosts.values():
-            for container in self._checked(host)[:2]:
+            # One that was paused comes first, since only a check makes it healthy again.
+            checked = sorted(self._checked(host), key=lambda each: each["State"]["Health"]["Status"] != "unhealthy")
+            for container in checked[:2]:
                 container_ops.probe(self.world, host, container)
 
     def visitor(self) -> None:

@@ -9,11 +9,13 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from backends.engine.listings import INFO, LISTINGS, SWARM, VERSION
 from backends.engine.prefetch import Prefetch
 from backends.engine.request_defaults import api_version
 from backends.engine.responses import decode_listing
-from backends.model import EMPTY, Kind, Link, LinkState, Snapshot
+from backends.model import EMPTY, Container, Kind, Link, LinkState, Snapshot
 from backends.model.wire.engine import engine_info
 from backends.model.wire.swarm import swarm
 from backends.state.fold.fold import fold
@@ -55,7 +57,14 @@ def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], ce
         for kind in kinds if manager else LOCAL_KINDS.intersection(kinds):
             path = LISTINGS[kind]
             items = responses.decoded[path] = decode_listing(kind, responses.peek(path), node_id, now)
+            if kind is Kind.CONTAINER:
+                items = [_unjudged(each) for each in items if isinstance(each, Container)]
             inputs.append(Listing(kind, items, now, node_id if kind in LOCAL_KINDS else "", authority=manager))
     except BackendError:
         return None
     return fold(EMPTY, inputs).snapshot
+
+
+def _unjudged(container: Container) -> Container:
+    """A list cannot tell a failing container from one that was paused. The feed finds out a moment later."""
+    return replace(container, health="", status="") if container.health == "unhealthy" else container

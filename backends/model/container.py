@@ -58,6 +58,8 @@ class ContainerMount(Value, frozen=True, kw_only=True):
 
 #: A container that has run for this many seconds is no longer in a restart loop.
 STAYS_UP = 120.0
+#: The failed checks in a row that make a container unhealthy, unless its check sets another number.
+HEALTH_RETRIES = 3
 
 
 class RestartLoop(Value, frozen=True, kw_only=True):
@@ -89,7 +91,7 @@ class Container(Value, frozen=True, kw_only=True):
     state: str = "created"
     """``created``, ``running``, ``paused``, ``restarting``, ``exited``, ``dead`` or ``removing``."""
     health: str = ""
-    """``starting``, ``healthy`` or ``unhealthy``; empty if there is no health check."""
+    """``starting``, ``healthy`` or ``unhealthy``; empty if there is no health check. A pause does not change it."""
     exit_code: int | None = None
     status: str = ""
     """The engine's status text, such as ``Up 2 days (healthy)``, as of the last time the containers were listed."""
@@ -176,6 +178,8 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     restart_policy: str = ""
     """``no``, ``always``, ``unless-stopped`` or ``on-failure``."""
     restart_max: int = 0
+    health: str = ""
+    """Like ``Container.health``."""
     health_failing_streak: int = 0
     health_test: tuple[str, ...] = ()
     health_log: tuple[HealthProbe, ...] = ()

@@ -483,6 +483,8 @@ def _container_findings(troubled: Sequence[Container], s: Snapshot) -> Iterator[
             message = "its engine could not remove it"
         elif container.health != "unhealthy":
             continue
+        elif container.state == "paused":
+            state, message, since = "failing", "its health check was failing before it was paused", None
         name, actions = relations(s).short_name(container.name, container.task_id), ("why", "logs", "open")
         yield Finding(
             "health", container.key, name, "err", state, message, "", since, actions, began_before=began_before

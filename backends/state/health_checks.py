@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from backends.model import Healthcheck, Service
+from backends.model.container import HEALTH_RETRIES
 
 if TYPE_CHECKING:
     from backends.model.spec import Spec
@@ -27,7 +28,7 @@ def effective_check(service: Service, config: Spec | None = None) -> Healthcheck
         test=test if len(test) > 1 else (),
         interval=own.interval or base.get("Interval", 0) / 1e9 or 30.0,
         timeout=own.timeout or base.get("Timeout", 0) / 1e9 or 30.0,
-        retries=own.retries or base.get("Retries") or 3,
+        retries=own.retries or base.get("Retries") or HEALTH_RETRIES,
         start_period=own.start_period or base.get("StartPeriod", 0) / 1e9,
     )
 

@@ -10,6 +10,7 @@ from backends.demo.make.service import service_networks
 from backends.demo.make.task import endpoint_json, task_name
 from backends.demo.profiles import profile_of
 from backends.demo.world import FakeHost, World
+from backends.model.container import HEALTH_RETRIES
 
 ZERO = "0001-01-01T00:00:00Z"
 #: Environment variable that every simulated image sets.
@@ -139,7 +140,8 @@ def add_container(
     }
     if check:
         container["Config"]["Healthcheck"] = {"Test": check, "Interval": 10_000_000_000, "Timeout": 2_000_000_000}
-        container["State"]["Health"] = {"Status": health or "healthy", "FailingStreak": 0, "Log": []}
+        streak = HEALTH_RETRIES if health == "unhealthy" and container["State"]["Running"] else 0
+        container["State"]["Health"] = {"Status": health or "healthy", "FailingStreak": streak, "Log": []}
     host.containers[key] = container
     world.touch("container", key)
     return container

@@ -24,6 +24,7 @@ from backends.diagnosis.why.stages import (
 )
 from backends.diagnosis.why.stages.running.result import CheckResult
 from backends.model import Kind
+from backends.model.spec import nested
 
 _CONTAINER_STAGES = (mounts, networks, start, executable, dependencies, program, health)
 _STAGES = (allocation, scheduling, image, *_CONTAINER_STAGES, update)
@@ -46,6 +47,8 @@ def explain(case: Case) -> Explanation | None:
 
 def examine(case: Case) -> list[CheckResult]:
     """Applies the checks for a running task."""
+    if nested(case.container, "State", "Status") == "paused":
+        return [CheckResult(unknown="Its container is paused, so its program was not examined.")]
     case, results = replace(case, explain=explain), []
     for check in running.CHECKS:
         try:

@@ -107,8 +107,11 @@ def _starts(past: Past) -> dict[str, float]:
     creation time confirms it.
     """
     signs: dict[str, list[float]] = defaultdict(list)
+    thawed: set[str] = set()
     for event in past.events["container"]:
-        if event.action in ("start", "health_status: healthy"):
+        if event.action == "unpause":  # the engine reports the next check that passes, as after a start
+            thawed.add(event.id)
+        elif event.action in ("start", "health_status: healthy") and event.id not in thawed:
             signs[event.attributes.get(TASK_LABEL, "")].append(event.at)
     reports: dict[str, Task] = {}
     for task in (*past.sources.recorded.running, *past.sources.tasks):

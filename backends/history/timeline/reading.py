@@ -34,7 +34,9 @@ from backends.model.api import Capability, Engine
 from backends.model.wire import decode
 from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.data.problems import with_data
+from backends.state.feed.clock import SystemClock
 from backends.state.feed.past_events import buffered_events
+from backends.state.feed.paused_health import with_checked_health
 from backends.state.feed.queries import TASKS, TYPICAL_SIZE
 from backends.state.feed.turns import Turns
 from backends.state.fresh_tasks import fetch_tasks
@@ -301,6 +303,7 @@ class _NodeReader:
             containers = [*relations(self._cluster.snapshot).containers_on(node_id)]
         else:
             containers = [*cast("Sequence[Container]", await engine.list(Kind.CONTAINER))]
+            containers = [*await with_checked_health(containers, {}, engine, SystemClock())]
         suspects = sorted(filter(self._may_have_failed, containers), key=lambda container: -(container.since or 0.0))
         return NodeSources(
             events=events,
@@ -312,7 +315,7 @@ class _NodeReader:
         )
 
     def _may_have_failed(self, container: Container) -> bool:
-        if container.state == "restarting" or (container.health == "unhealthy" and container.state == "running"):
+        if container.state == "restarting" or container.health == "unhealthy":
             return True
         # The container list rounds ages, and "About an hour" can be 90 minutes.
         age = (self._sources.now - (container.since or self._sources.now)) / 1.5

@@ -180,7 +180,8 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
             continue
         parsed = status(c.Status)
         health = parsed.health
-        if c.Health is not None:  # since API 1.52
+        # Since API 1.52. It is "unhealthy" for every container that is paused or stopped.
+        if c.Health is not None and c.State == "running":
             health = c.Health.Status if c.Health.Status in _HEALTHS else ""
         # Pass at most 15 keyword arguments. With more, Python builds a dict, which costs a fifth of the decoding time.
         container = Container(

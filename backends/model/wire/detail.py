@@ -3,6 +3,7 @@
 from typing import TYPE_CHECKING
 
 from backends.model import ContainerDetail, HealthProbe
+from backends.model.container import HEALTH_RETRIES
 from backends.model.wire import rfc3339
 from backends.model.wire.container import EndpointSettings, Mount, attachments, mounts
 from backends.model.wire.lenient import StrList, StrMap, Wire, convert
@@ -21,6 +22,7 @@ class _ProbeWire(Wire):
 
 
 class _HealthLogWire(Wire):
+    Status: str = ""
     FailingStreak: int = 0
     Log: list[_ProbeWire] | None = None
 
@@ -122,6 +124,14 @@ def _process(c: _InspectWire, config: _ConfigWire) -> tuple[tuple[str, ...], tup
     return entrypoint, command
 
 
+def _health(health: _HealthLogWire, check: HealthcheckWire | None) -> str:
+    """The engine also reports ``unhealthy`` from a pause until the next check that passes."""
+    retries = (check and check.Retries) or HEALTH_RETRIES
+    if health.Status != "unhealthy" or health.FailingStreak >= retries:
+        return health.Status
+    return "healthy" if any(probe.ExitCode == 0 for probe in health.Log or ()) else "starting"
+
+
 def container_detail(json: Json) -> ContainerDetail:
     """Decodes a container's inspect response; raises ``BadResponse`` if it is not an object."""
     c = convert(json, _InspectWire)
@@ -157,6 +167,7 @@ def container_detail(json: Json) -> ContainerDetail:
         stop_timeout=None if config.StopTimeout is None else float(config.StopTimeout),
         restart_policy=restart.Name,
         restart_max=restart.MaximumRetryCount,
+        health=_health(health, config.Healthcheck) if state.Status in ("running", "paused") else "",
         health_failing_streak=health.FailingStreak,
         health_test=tuple(config.Healthcheck.Test or ()) if config.Healthcheck else (),
         health_log=tuple(

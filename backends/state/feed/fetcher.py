@@ -16,6 +16,7 @@ from backends.model.api import Engine
 from backends.state.evaluation import services_health
 from backends.state.feed.clock import YIELD_DELAY, Clock, clock_timeout
 from backends.state.feed.engine_status import EngineStatus
+from backends.state.feed.paused_health import with_checked_health
 from backends.state.feed.queries import EngineQuery
 from backends.state.feed.restart_loops import with_restart_loops
 from backends.state.feed.schedule import QuerySchedule
@@ -232,6 +233,7 @@ class Fetcher:
             items = await self._with_exits(cast("Sequence[Task]", items))
         elif query.kind is Kind.CONTAINER:
             containers, known = cast("Sequence[Container]", items), self._store.snapshot.containers
+            containers = await with_checked_health(containers, known, self._engine, self._clock)
             items = await with_restart_loops(containers, known, self._engine, self._clock, self.status.engine_time())
         changed = await self._fold(
             Listing(query.kind, self._with_node_id(items), at, node_id, query.scope, authority=authority)

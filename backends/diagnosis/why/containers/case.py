@@ -102,7 +102,7 @@ def container_case(
         caches=Caches(),
     )
     task = tasks[container.id]
-    is_examined = task.is_up and container.state == "running" and container.health != "unhealthy"
+    is_examined = task.is_up and container.state in ("running", "paused") and container.health != "unhealthy"
     service = services[container.id]
     return ContainerCase(
         presented, service, _health(task), task, now, answers, asker.asked, is_examined=is_examined, specs=specs

@@ -62,6 +62,12 @@ def compose_change(entry):
     return yaml.safe_load("\n".join(line[2:] for line in entry.compose))
 
 
+def test_a_paused_container_is_not_blamed_for_its_log():
+    line = "open /data/app.db: no space left on device"
+    entry = explained(line, state="paused", exit_code=None, health="healthy")
+    assert (entry.state, entry.is_problem, entry.diagnosis) == ("paused", False, None)
+
+
 def test_a_limit_is_raised_in_place_and_the_container_started():
     entry = explained(
         exit_code=137, inspected_state={"OOMKilled": True}, host={"Memory": 1 << 26, "MemorySwap": 1 << 27}

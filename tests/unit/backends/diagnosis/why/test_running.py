@@ -5,7 +5,13 @@ from dataclasses import replace
 import pytest
 
 from backends.diagnosis.why.conclude import diagnose
-from backends.diagnosis.why.queries import ContainerFile, ListenersQuery, RunningContainersQuery, TimedLogQuery
+from backends.diagnosis.why.queries import (
+    ContainerFile,
+    InspectQuery,
+    ListenersQuery,
+    RunningContainersQuery,
+    TimedLogQuery,
+)
 from backends.diagnosis.why.report import WhyEntry
 from backends.diagnosis.why.usage import Disk, DisksQuery, Usage, UsageQuery, UsersQuery
 from backends.model import (
@@ -59,6 +65,14 @@ def test_a_working_service_says_what_was_checked():
     diagnosis = examined((5, "ready"), ports=PUBLISHED)
     assert "it listens on 0.0.0.0:80" in diagnosis.checked
     assert entry_of(diagnosis).is_known_to_work
+
+
+def test_a_paused_task_is_neither_examined_nor_blamed():
+    paused = {InspectQuery("n1", Kind.CONTAINER, "c1"): {"Id": "c1", "State": {"Status": "paused"}}}
+    assert cause(examined(sockets={}, ports=PUBLISHED))
+    diagnosis = examined(sockets={}, ports=PUBLISHED, answers=paused)
+    assert (cause(diagnosis), diagnosis.checked) == ("", ())
+    assert diagnosis.unchecked == ("Its container is paused, so its program was not examined.",)
 
 
 def test_without_access_it_is_not_known_to_work():

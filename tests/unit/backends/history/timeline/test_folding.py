@@ -566,6 +566,14 @@ def test_a_new_leaders_time_on_a_running_task_is_not_its_start() -> None:
     assert summaries(fold(*tasks, worker=node(start))) == [(2000, "db failed on worker: exit 1; db was down for 6 s")]
 
 
+def test_the_first_check_after_a_pause_is_not_a_start() -> None:
+    tasks = failed("t1", 1, 2000, 1), task("t2", 2000.1, "running", 2006)
+    actions = (5000, "unpause"), (5030, "health_status: healthy")
+    thaw = [event(at, "container", action, "t2", com_docker_swarm_task_id="t2") for at, action in actions]
+
+    assert summaries(fold(*tasks, worker=node(*thaw))) == [(2000, "db failed on worker: exit 1; db was down for 6 s")]
+
+
 def test_an_evicted_task_had_been_running_and_is_no_crash() -> None:
     error = "assigned node no longer meets constraints"
     tasks = [failed(f"t{n}", 1990 + n, 1991 + n, 1) for n in range(2)]
