@@ -461,10 +461,11 @@ def _stale_port_findings(s: Snapshot) -> Iterator[Finding]:
 
 def is_looping(container: Container, s: Snapshot) -> bool:
     """Returns whether a container keeps restarting. A loop expires, because not every screen polls containers."""
+    if container.restart_loop is None:
+        # A container that exits with 0 may be a timer, which only the feed can tell from a loop.
+        return container.state == "restarting" and container.exit_code != 0
     if container.state == "restarting":
         return True
-    if container.restart_loop is None:
-        return False
     return s.time_on(container.node_id, s.taken) - container.restart_loop.last_change < STAYS_UP
 
 

@@ -53,6 +53,8 @@ _log = logging.getLogger(__name__)
 #: A response is dated this many seconds before its request. An engine may emit an event slightly before the change is
 #: visible in its API.
 _MARGIN = 0.05
+#: The number of stored events that are searched for the last exit of a restarted container.
+_RECENT_EVENTS = 5000
 #: Maximum concurrent swarm queries. Without a leader each one hangs, and the engine's remaining threads must stay free
 #: for containers.
 _MAX_SWARM_QUERIES = 2
@@ -234,7 +236,8 @@ class Fetcher:
         elif query.kind is Kind.CONTAINER:
             containers, known = cast("Sequence[Container]", items), self._store.snapshot.containers
             containers = await with_checked_health(containers, known, self._engine, self._clock)
-            items = await with_restart_loops(containers, known, self._engine, self._clock, self.status.engine_time())
+            seen, engine_time = self._store.events.tail(_RECENT_EVENTS), self.status.engine_time()
+            items = await with_restart_loops(containers, known, self._engine, self._clock, engine_time, seen)
         changed = await self._fold(
             Listing(query.kind, self._with_node_id(items), at, node_id, query.scope, authority=authority)
         )

@@ -6,7 +6,7 @@ Containers are marked before they enter the snapshot, so that a subcommand that 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from math import inf
 
@@ -16,6 +16,7 @@ from backends.model import Container, ContainerDetail, Event, RestartLoop
 from backends.model.api import Engine
 from backends.model.container import STAYS_UP
 from backends.model.wire.detail import container_detail
+from backends.state.describe import exit_code
 from backends.state.feed.clock import Clock, clock_timeout
 from backends.state.feed.past_events import buffered_events
 from backends.util.errors import BackendError
@@ -24,6 +25,8 @@ from backends.util.errors import BackendError
 _MIN_RESTARTS = 3
 #: The engine waits this many seconds before a restart only after several brief runs in a row.
 _BACKOFF = 6.0
+#: Seconds from which a run that exits with 0 has done its work. The engine, too, then restarts it without a delay.
+_TIMER_RUN = 10.0
 #: Seconds for which a container list is held back.
 _TIMEOUT = 1.5
 #: Maximum number of containers that are inspected for one list, and at a time.
@@ -31,9 +34,17 @@ _MAX_READS, _PARALLEL_READS = 20, 4
 
 
 async def with_restart_loops(
-    containers: Sequence[Container], known: Mapping[str, Container], engine: Engine, clock: Clock, now: float
+    containers: Sequence[Container],
+    known: Mapping[str, Container],
+    engine: Engine,
+    clock: Clock,
+    now: float,
+    seen: Sequence[Event] = (),
 ) -> Sequence[Container]:
-    """Sets ``Container.restart_loop``. ``now`` is by the engine's clock. An unread container keeps its known loop."""
+    """Sets ``Container.restart_loop``. An unread container keeps its known loop.
+
+    ``now`` is by the engine's clock. ``seen`` has recent events, which may reach further back than the engine's own.
+    """
     oldest = clock.time() - STAYS_UP
     suspects = [each for each in containers if _may_be_looping(each, oldest)]
     if not suspects:
@@ -41,11 +52,21 @@ async def with_restart_loops(
     loops = {each.id: known[each.id].restart_loop if each.id in known else None for each in suspects}
     gate = asyncio.Semaphore(_PARALLEL_READS)
 
+    buffered: list[Event] | None = None
+    lock = asyncio.Lock()
+
+    async def events_of(id: str) -> list[Event]:
+        nonlocal buffered
+        async with lock:
+            if buffered is None:
+                buffered = await buffered_events(engine, "", now)
+        return [event for event in (*seen, *buffered) if event.id == id]
+
     async def examine(container: Container) -> None:
         with suppress(BackendError):
             async with gate:
                 detail = container_detail(await engine.inspect(container.key))
-                loops[container.id] = await _loop_of(detail, loops[container.id], engine, now)
+                loops[container.id] = await _loop_of(detail, loops[container.id], events_of, now)
 
     suspects.sort(key=lambda each: (each.state != "restarting", -(each.since or 0.0)))
     with suppress(TimeoutError):
@@ -62,7 +83,7 @@ def _may_be_looping(container: Container, oldest: float) -> bool:
 
 
 async def _loop_of(
-    detail: ContainerDetail, known: RestartLoop | None, engine: Engine, now: float
+    detail: ContainerDetail, known: RestartLoop | None, events_of: Callable[[str], Awaitable[list[Event]]], now: float
 ) -> RestartLoop | None:
     started, finished = detail.started or 0.0, detail.finished or 0.0
     is_waiting = detail.state == "restarting"
@@ -71,19 +92,28 @@ async def _loop_of(
     if (finished if is_waiting else now) - started >= STAYS_UP:
         return None
     known = known if known is not None and finished - known.last_change < STAYS_UP else None
-    # The count may have grown over months, so the previous run must have been brief too.
-    is_young = started - (detail.created or 0.0) < STAYS_UP * detail.restart_count
-    if not (is_waiting or known or is_young or started - finished >= _BACKOFF):
-        events = await buffered_events(engine, "", finished)
-        if not any(_is_start(event, detail.id) and 0.0 < finished - event.time < STAYS_UP for event in events):
+    code = detail.exit_code if is_waiting else known.exit_code if known else None
+    if is_waiting and code == 0 and finished - started >= _TIMER_RUN:
+        return None
+    if not (is_waiting or code or started - finished >= _BACKOFF):
+        length, last_code = _last_run(await events_of(detail.id), finished)
+        code = code if last_code is None else last_code
+        if code == 0 and length >= _TIMER_RUN:
+            return None
+        # The count may have grown over months, so the previous run must have been brief too.
+        is_young = started - (detail.created or 0.0) < STAYS_UP * detail.restart_count
+        if not (known or is_young or length < STAYS_UP):
             return None
     return RestartLoop(
         restarts=detail.restart_count,
-        exit_code=detail.exit_code if is_waiting else known.exit_code if known else None,
+        exit_code=code,
         began_before=known.began_before if known else finished,
         last_change=max(started, finished),
     )
 
 
-def _is_start(event: Event, container_id: str) -> bool:
-    return event.id == container_id and event.action == "start"
+def _last_run(events: Sequence[Event], finished: float) -> tuple[float, int | None]:
+    """Returns the seconds and the exit code of the run that ended at ``finished``; ``inf`` and ``None`` if unknown."""
+    start = max((event.time for event in events if event.action == "start" and event.time < finished), default=-inf)
+    exits = [event for event in events if event.action == "die" and event.time > max(start, finished - 1.0)]
+    return finished - start, exit_code(exits[0]) if exits else None

@@ -29,15 +29,23 @@ class Stopped(SystemClock):
 
 
 class Engine:
-    """Has one container. The arguments other than ``count`` and ``state`` are seconds before now."""
+    """Has one container. The arguments other than ``count``, ``state`` and ``code`` are seconds before now."""
 
-    def __init__(self, count=5, state="running", created=MONTH, started=5.0, finished=5.1, earlier_start=None) -> None:
+    def __init__(
+        self, count=5, state="running", created=MONTH, started=5.0, finished=5.1, earlier_start=None, code=None
+    ) -> None:
         def stamp(ago: float) -> str:
             return datetime.fromtimestamp(NOW - ago, UTC).isoformat().replace("+00:00", "Z")
 
-        times = {"Status": state, "ExitCode": 2, "StartedAt": stamp(started), "FinishedAt": stamp(finished)}
+        times = {
+            "Status": state,
+            "ExitCode": 2 if code is None else code,
+            "StartedAt": stamp(started),
+            "FinishedAt": stamp(finished),
+        }
         self.json = {"Id": "c", "Created": stamp(created), "RestartCount": count, "State": times}
         self.starts, self.reads = [("other", 20), ("c", started), *[("c", earlier_start)] * bool(earlier_start)], 0
+        self.exits = [] if code is None else [({"exitCode": str(code)}, finished)]
 
     async def inspect(self, key):
         self.reads += 1
@@ -47,6 +55,14 @@ class Engine:
         return [
             {"Type": "container", "Action": "start", "Actor": {"ID": id}, "timeNano": int((NOW - ago) * 1e9)}
             for id, ago in self.starts
+        ] + [
+            {
+                "Type": "container",
+                "Action": "die",
+                "Actor": {"ID": "c", "Attributes": attributes},
+                "timeNano": int((NOW - ago) * 1e9),
+            }
+            for attributes, ago in self.exits
         ]
 
 
@@ -74,6 +90,13 @@ def listed_with_loop() -> Snapshot:
         pytest.param({"state": "restarting", "finished": 3}, True, id="waiting-after-a-brief-run"),
         pytest.param({"state": "restarting", "started": 3600}, False, id="waiting-after-a-long-run"),
         pytest.param({"earlier_start": 3600}, False, id="exits-every-hour"),
+        pytest.param({"created": 305, "earlier_start": 65, "code": 0}, False, id="timer"),
+        pytest.param({"created": 305, "code": 0}, False, id="timer-whose-start-has-left-the-events"),
+        pytest.param({"state": "restarting", "started": 65, "code": 0}, False, id="timer-between-two-runs"),
+        pytest.param({"created": 305, "earlier_start": 65, "code": 1}, True, id="fails-every-minute"),
+        pytest.param({"earlier_start": 5.3, "code": 0}, True, id="exits-with-0-at-once"),
+        pytest.param({"finished": 65, "code": 0}, True, id="exits-with-0-at-once-after-a-long-backoff"),
+        pytest.param({"state": "restarting", "finished": 4.8, "code": 0}, True, id="exits-with-0-at-once-and-waits"),
         pytest.param({"count": 0, "earlier_start": 35}, False, id="restarted-by-hand"),
         pytest.param({"count": 2, "created": 70}, False, id="needed-three-attempts"),
         pytest.param({"created": 200, "started": 121, "finished": 122}, False, id="stays-up"),
@@ -82,6 +105,18 @@ def listed_with_loop() -> Snapshot:
 )
 async def test_a_loop_needs_several_restarts_and_brief_runs(facts, is_loop) -> None:
     assert (await loop_of(Engine(**facts)) is not None) is is_loop
+
+
+async def test_a_timer_is_recognized_by_events_that_the_engine_has_dropped() -> None:
+    exited = Event(time=NOW - 5.1, type="container", action="die", id="c", attributes={"exitCode": "0"})
+    (timer,) = await with_restart_loops([LISTED], {}, Engine(created=305), Stopped(), NOW, [exited])
+    assert timer.restart_loop is None
+
+
+@pytest.mark.parametrize(("code", "loop", "is_found"), [(0, None, False), (1, None, True), (0, LOOP, True)])
+def test_a_timer_that_is_listed_between_two_runs_is_no_finding(code, loop, is_found) -> None:
+    listed = replace(LISTED, state="restarting", exit_code=code, restart_loop=loop)
+    assert bool(findings(fold(EMPTY, [Listing(Kind.CONTAINER, [listed], NOW)]).snapshot, NOW)) is is_found
 
 
 async def test_a_known_loop_continues_without_events() -> None:
