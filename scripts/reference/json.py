@@ -13,7 +13,7 @@ from backends.change.effects import Action
 from scripts.reference import table
 from tui.headless.commands import COMMANDS
 from tui.headless.commands.lists import ListCommand
-from tui.headless.commands.spec import WithJson
+from tui.headless.commands.spec import Subcommand
 from tui.headless.plain import SKIPPED_FIELDS
 from tui.views.tables.registry import TABLES
 
@@ -34,10 +34,14 @@ def declared() -> dict[str, Mapping[str, Mapping[str, str]]]:
     return {
         name: {"": TABLES[command.view or name].fields}
         if issubclass(command, ListCommand)
-        else import_module(f"tui.headless.{command.json_module or command.runner.partition(':')[0]}").JSON
+        else import_module(f"tui.headless.{_json_module(command)}").JSON
         for name, command in COMMANDS.items()
-        if issubclass(command, WithJson)
+        if hasattr(command, "json")
     }
+
+
+def _json_module(command: type[Subcommand]) -> str:
+    return getattr(command, "json_module", "") or command.runner.partition(":")[0]
 
 
 def page() -> str:

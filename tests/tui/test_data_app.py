@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import re
+import stat
 from pathlib import Path
+
+import pytest
 
 from backends.change.transfer.archive.files import writing
 from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.archive.members import SavedFile
+from backends.change.transfer.archive.tar import ArchiveReader
 from backends.state.findings import data_findings
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
+from tests.unit.backends.change.transfer.test_backup_archive import PART
+from tests.unit.tui.headless.test_verify import RELEASED
 from tui.actions.line.paths import backups
+from tui.screens.change.backup_files import ShallowFiles
 
 
 async def test_a_copy_from_task_history_is_listed_but_cannot_be_removed() -> None:
@@ -114,16 +123,16 @@ async def test_only_the_selected_problem_names_keys() -> None:
 
 async def test_the_restore_picker_marks_live_backups(tmp_path: Path) -> None:
     # GIVEN a backup of each method, and another file
-    for name in "ab":
-        async with writing(f"{tmp_path}/{name}.tar", name) as archive:
-            await archive.begin(Manifest(kind="volume", name=name, live=name == "a"))
+    for name in ("a.tar", "b.tar.gz", "d.tar.zst"):
+        async with writing(f"{tmp_path}/{name}", name) as archive:
+            await archive.begin(Manifest(kind="volume", name=name, live=name == "a.tar", paused=name == "d.tar.zst"))
     (tmp_path / "c.tar").touch()
     async with stage() as s:
         # WHEN they are listed THEN each row has its method
         await s.line("restore")
         await s.see("complete the path")
         s.app.workspace.prompt_pane.paste(f"{tmp_path}/")
-        rows = ("a.tar .* ▲ live", "b.tar .* stopped", "c.tar .* unknown")
+        rows = ("a.tar .* ▲ live", "b.tar.gz .* stopped", "c.tar .* unknown", "d.tar.zst .* paused")
         await s.until(lambda: all(re.search(row, screen_text(s.app)) for row in rows), "the methods")
 
 
@@ -145,6 +154,10 @@ async def test_a_volume_is_backed_up_into_a_directory_and_restored(tmp_path: Pat
             await s.see("complete the path")
             s.app.workspace.prompt_pane.paste(f"{tmp_path}/")
             await s.pilot.press("enter")
+            if verb == "restore":
+                await s.see("its writers were paused")
+                await s.see("All checksums match")
+                await s.pilot.press("enter")
             await s.see(button)
             await s.pilot.pause(0.6)  # a confirmation ignores keys at first
             await s.pilot.press("y")
@@ -152,6 +165,82 @@ async def test_a_volume_is_backed_up_into_a_directory_and_restored(tmp_path: Pat
             await s.see("● done")
             assert len(backups(f"{tmp_path}/registry-cache-")) == 1
             await s.pilot.press("escape")
+
+
+def submitted(s, monkeypatch) -> list[str]:
+    """Collects the commands that would be planned from now on, without their first words and their file."""
+    commands: list[str] = []
+
+    def change(line: str, **_: object) -> None:
+        commands.append(" ".join(line.split()[2:-1]))
+
+    monkeypatch.setattr(s.app.workspace, "change", change)
+    return commands
+
+
+async def test_each_choice_in_a_backup_becomes_its_command(monkeypatch) -> None:
+    choices = {
+        "enter": "",
+        "d": "--data-only",
+        "r": "--rehearse",
+        "down enter": "--service=shop_db",
+        "down r": "--rehearse --service=shop_db",
+        "down d": "--data-only --service=shop_db",
+        "pagedown up enter": "--volume=shop_db",
+        "pagedown up f escape f s p enter": "--volume=shop_db --path=a/sparse",
+    }
+    async with stage() as s:
+        for keys, flags in choices.items():
+            await s.line(f"restore {RELEASED}")
+            await s.see("All checksums match")
+            with monkeypatch.context() as patch:
+                commands = submitted(s, patch)
+                await s.pilot.press(*keys.split())
+            assert commands == [flags]
+        await s.line(f"restore {RELEASED}")
+        await s.see("All checksums match")
+        await s.pilot.press("a", *"copy")
+        assert s.app.workspace.command.text.endswith("--as copy")
+
+
+async def test_a_damaged_backup_cannot_be_restored(tmp_path: Path, monkeypatch) -> None:
+    (path := tmp_path / "cut.tar").write_bytes(RELEASED.read_bytes()[:-1500])
+    async with stage() as s:
+        await s.line(f"restore {path}")
+        await s.see("Nothing can be restored from it")
+        commands = submitted(s, monkeypatch)
+        await s.pilot.press("d", "r", "enter")
+        await s.see("this backup cannot be restored")
+        assert not commands
+
+
+async def test_nothing_is_offered_while_a_backup_is_read_and_escape_stops_that(monkeypatch) -> None:
+    stopped = asyncio.Event()
+
+    async def stall(_: ArchiveReader) -> None:
+        try:
+            await asyncio.Future()
+        finally:
+            stopped.set()
+
+    monkeypatch.setattr(ArchiveReader, "end", stall)
+    async with stage() as s:
+        await s.line(f"restore {RELEASED}")
+        await s.see("shop_files")
+        await s.see("Verifying the checksums")
+        await s.pilot.press("enter")
+        await s.see("still verifying")
+        await s.pilot.press("escape")
+        await s.until(stopped.is_set, "the end of the reading")
+
+
+@pytest.mark.parametrize(("limit", "value"), [("_MAX_FILES", 3), ("_MAX_CHARACTERS", 5)])
+def test_of_too_many_files_the_shallowest_are_remembered(limit: str, value: int, monkeypatch) -> None:
+    monkeypatch.setattr(f"tui.screens.change.backup_files.{limit}", value)
+    files = ShallowFiles()
+    for path in ("a", "a/b", "a/b/c", "a/d", "e"):
+        files.add(PART, SavedFile(path, stat.S_IFDIR, 0, 0, ""))
+    assert sorted(files.of(PART)) == ["a", "a/b", "e"]
 
 
 def test_backups_are_offered_newest_first(tmp_path: Path) -> None:

@@ -62,10 +62,12 @@ def test_data_is_moved_browsed_backed_up_and_restored(app: Tmux, lab: Lab) -> No
     app.type("worker2")
     assert "deploy: {placement: {constraints: [node.hostname==worker2]}}" in confirm(app, "move")
     # WHEN it is backed up, damaged and restored THEN the data is back
-    command(app, "backup", "stop writers")
+    command(app, "backup", "pause writers")
     confirm(app, "back up")
     destination.run("rm", FILE)
-    command(app, "restore", ".tar")
+    command(app, "restore", "paused")
+    app.keys("Enter")
+    app.wait("All checksums match")
     confirm(app, "restore")
     destination.run("grep", "first-row", FILE)
     # WHEN the old copy is browsed THEN its file is shown, and the node's root is not mounted again for each request

@@ -61,11 +61,11 @@ DATA: tuple[ActionSpec, ...] = (
     _data(
         id="data.restore",
         title="restore",
-        help="Restores a stack, service or volume from a backup file on this machine.",
+        help="Verifies a backup file on this machine, and restores all or part of it, or rehearses that.",
         group="Program",
         verb="restore",
         arguments="[FILE]",
-        synonyms="backup archive import recover tar data",
+        synonyms="backup archive import recover tar data verify rehearse",
         run=Prompts("restore"),
     ),
     program_command(

@@ -183,7 +183,7 @@ class _TypedCommand:
         """Yields shell completions for a placeholder in a usage line, such as service names for ``SERVICE``."""
         kinds = _PLACEHOLDER_KINDS.get(placeholder, placeholder).split("|")
         yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
-        if placeholder in ("PATH", "FILE"):
+        if placeholder == "PATH" or "FILE" in kinds:
             yield _PATHS
         elif placeholder == "CHECK":
             from tui.headless.check import CHECKS

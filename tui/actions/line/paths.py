@@ -54,11 +54,13 @@ def paths(typed: str, file_type: YamlFileType | None = None) -> tuple[tuple[str,
 
 def backups(typed: str) -> dict[str, os.stat_result]:
     """Returns the tar files whose path starts with ``typed``: an exact match, then the newest first."""
+    from backends.change.transfer.archive.files import SUFFIXES
+
     files, start = {}, folders.expand(typed)
     folder = start[: start.rfind("/") + 1]
     with contextlib.suppress(OSError, ValueError):
         for path in (folder + name for name in os.listdir(folder or ".")):
-            if path.startswith(start) and (path == start or path.endswith(".tar")) and os.path.isfile(path):
+            if path.startswith(start) and (path == start or path.endswith(SUFFIXES)) and os.path.isfile(path):
                 files[path] = os.stat(path)
     return dict(sorted(files.items(), key=lambda item: (item[0] != start, -item[1].st_mtime)))
 

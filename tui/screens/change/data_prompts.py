@@ -23,6 +23,7 @@ from backends.util.quoting import command_line
 from backends.util.sequences import common_prefix_length
 from tui.actions.data import service_to_move
 from tui.actions.line.paths import backups, paths
+from tui.screens.change.backup_dialog import BackupDialog
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.name_picker import NamePicker
@@ -32,6 +33,7 @@ from tui.text.line_edit import LineEdit
 from tui.text.names import shorten_name
 from tui.text.span import Line, line, muted
 from tui.text.symbols import sym
+from tui.views.backup_contents import method_of
 from tui.views.details.data import copy_state, data_of
 from tui.views.details.objects import name_of
 from tui.views.render import RenderContext
@@ -108,6 +110,7 @@ class _FilePrompt(NamePicker):
 
     _ui: _FileUi
     hint = "type a path"
+    _enter = "show the plan"
 
     def note(self) -> str:
         return (
@@ -115,7 +118,7 @@ class _FilePrompt(NamePicker):
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "show the plan"), ("↓↑", "choose"), ("tab", "complete the path"))
+        return (("enter", self._enter), ("↓↑", "choose"), ("tab", "complete the path"))
 
     def press(self, key: str, character: str | None) -> None:
         if key != "tab":
@@ -124,9 +127,11 @@ class _FilePrompt(NamePicker):
             self._type(LineEdit.of(found[0][: common_prefix_length(*found)]))
 
 
+#: The flags and the result of each method.
 _METHODS = {
-    "stop writers": line("consistent; they start again afterwards"),
-    "live": line("no downtime, but ", ("a database may be corrupt", "warn")),
+    "pause writers": (("--pause",), line("no restart; the copy is like one after a power cut")),
+    "stop writers": ((), line("a clean copy; they start again afterwards")),
+    "live": (("--live",), line("no downtime, but ", ("a database may be corrupt", "warn"))),
 }
 
 
@@ -146,7 +151,8 @@ class BackupPrompt(_FilePrompt):
         return f"Back up {self._key.kind} {self._name}" + "".join(f" on {node}" for node in self._nodes)
 
     def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
-        return (line(name), _METHODS[name])
+        _, result = _METHODS[name]
+        return (line(name), result)
 
     def _type(self, edit: LineEdit) -> None:
         self._edit = edit
@@ -154,24 +160,26 @@ class BackupPrompt(_FilePrompt):
     def _back_up(self, method: str) -> None:
         path = folders.expand(self._edit.text.strip())
         path = os.path.join(path, self._file) if not os.path.basename(path) or os.path.isdir(path) else path
-        flags = [
-            f"--type={self._key.kind}",
-            *(f"--from={node}" for node in self._nodes),
-            *["--live"] * (method == "live"),
-        ]
+        method_flags, _ = _METHODS[method]
+        flags = [f"--type={self._key.kind}", *(f"--from={node}" for node in self._nodes), *method_flags]
         _submit(self._ui, "backup", *flags, self._name, _file_argument(path), targets=(self._key,))
 
 
 class RestorePrompt(_FilePrompt):
     headings = ("FILE", "SIZE", "SAVED", "METHOD")
+    _enter = "look inside"
 
     def __init__(self, ui: _FileUi) -> None:
-        super().__init__(ui, (), lambda path: _submit(ui, "restore", _file_argument(path)))
+        super().__init__(ui, (), self._look_inside)
         self._methods: dict[str, Line] = {}
         self._type(self._edit)
 
     def title(self) -> str:
         return "Restore a backup"
+
+    def _look_inside(self, path: str) -> None:
+        environment = self._ui.parts.change_flow.changer.environment
+        self._ui.open_dialog(BackupDialog(self._ui, _file_argument(path), environment))
 
     def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
         if (file := self._files.get(name)) is None:
@@ -184,8 +192,9 @@ class RestorePrompt(_FilePrompt):
     async def _read_method(self, path: str) -> None:
         try:
             with reading(_file_argument(path)) as archive:
-                is_live = (await archive.begin()).live
-            self._methods[path] = line((f"{sym('look')} live", "warn")) if is_live else muted("stopped")
+                manifest = await archive.begin()
+            method = method_of(manifest)
+            self._methods[path] = line((f"{sym('look')} {method}", "warn")) if manifest.live else muted(method)
         except BackendError, BadCommand, OSError:
             self._methods[path] = muted("unknown")
         if self._ui.prompt_pane.prompt is self:
@@ -202,5 +211,5 @@ class RestorePrompt(_FilePrompt):
         self._edit, self._selected, self._files = edit, "", backups(edit.text)
         typed = [edit.text] if os.path.basename(edit.text) else []
         self._names = [*self._files, *(path for path, _ in paths(edit.text) if path.endswith("/"))] or typed
-        self.hint = "type a path" if self._files else "no .tar file here; type a path"
-        self.no_match = " no .tar file there"
+        self.hint = "type a path" if self._files else "no backup here; type a path"
+        self.no_match = " no backup there"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Protocol
@@ -40,6 +41,7 @@ from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled
+from backends.change.transfer.requests import Restore
 from backends.change.usage import help_target
 from backends.change.verbs import verb_of
 from backends.model import Key
@@ -47,7 +49,9 @@ from backends.model.api import Interest, Json
 from backends.util.errors import ApiError, BackendError, ReadOnly
 from backends.util.wording import listing
 from tui.actions.changing import format_error, may_be_elsewhere, request_of
+from tui.actions.line.own_lines import OWN_LINE
 from tui.screens.change.active import ActiveChanges, SentChange
+from tui.screens.change.backup_dialog import BackupDialog
 from tui.screens.change.file_error import FileErrorDialog, offered_deploy
 from tui.screens.change.maintenance import MaintenanceDialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
@@ -193,7 +197,15 @@ class ChangeFlow:
                 return
             requests.append(request)
         combined = requests[0] if len(requests) == 1 else RequestSequence(parts=tuple(requests))
+        if isinstance(combined, Restore) and not dry and not rest and self._opens_backup(combined, typed):
+            self._ui.open_dialog(BackupDialog(self._ui, combined.file, self.changer.environment))
+            return
         self._start(_Change(request=combined, targets=tuple(targets), typed=typed, then="\n".join(rest), dry=dry))
+
+    def _opens_backup(self, request: Restore, typed: str) -> bool:
+        """A bare ``:restore FILE`` first shows what the file holds. The whole ``dnet-tui`` command asks for a plan."""
+        is_bare = request == Restore(file=request.file) and not OWN_LINE.match(typed)
+        return is_bare and os.path.exists(self.changer.environment.input_path(request.file))
 
     def request(
         self,

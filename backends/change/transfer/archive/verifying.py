@@ -6,10 +6,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
+from backends.change.cli.flag_error import BadCommand
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.members import Contents, MemberScanner, SavedFile
 from backends.change.transfer.archive.tar import ArchiveReader
+from backends.util.errors import BackendError
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,3 +39,8 @@ async def verify_parts(
         contents[part.path] = scanner.contents
     await archive.end()
     return VerifiedBackup(manifest, contents)
+
+
+def problem_text(error: BackendError | BadCommand) -> str:
+    """Says why a backup could not be verified, and what to do."""
+    return error.with_hint if isinstance(error, BackendError) else f"{error}; {error.errors[0].suggestion}."

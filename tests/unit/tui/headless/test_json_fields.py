@@ -50,7 +50,8 @@ def assert_declared(records: list[Any], fields: Mapping[str, str]) -> None:
 
 
 # The demo has no interrupted change: tests/contract/test_recover.py checks that command.
-@pytest.mark.parametrize("command", [name for name in declared() if name != "recover"])
+# test_verify.py checks the one that needs no engine.
+@pytest.mark.parametrize("command", [name for name in declared() if name not in ("recover", "verify")])
 def test_a_command_prints_its_declared_fields(command, capfd, monkeypatch, tmp_path) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(trace, "run_trace", _trace_with_a_remark)
