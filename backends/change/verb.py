@@ -135,6 +135,8 @@ class Verb[R: Request]:
     """
     since: str = ""
     """API version that introduced the command."""
+    variant: Callable[[R], Verb[R] | None] = lambda _: None
+    """Returns another definition, if a flag turns the command into a different change."""
 
     def is_node_local(self, request: R, snapshot: Snapshot) -> bool:
         """Returns whether a docker command changes objects that exist on only one node, such as containers."""

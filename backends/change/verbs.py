@@ -76,4 +76,5 @@ def verb_of(request: Request) -> AnyVerb:
     """
     while isinstance(request, RequestSequence):
         request = request.parts[0]
-    return verb_for(type(request))
+    verb = verb_for(type(request))
+    return verb.variant(request) or verb

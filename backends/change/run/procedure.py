@@ -91,6 +91,8 @@ class ProcedureVerb[R: Request, S: ProcedureState](Verb[R]):
     """True if a termination signal leaves it to ``recover``, instead of undoing it."""
     finishes_after_undo: bool = False
     """True if its steps, or ``remaining``, cope with an undo that was killed. Otherwise only that undo can go on."""
+    failure: str = ""
+    """Precedes the cause of an undo, in place of "TITLE did not complete"."""
 
     def describe_recovery(self, state: S, *, undo: bool) -> Remaining | str:
         if state.is_undoing and not (undo or state.committed):
@@ -485,7 +487,8 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
             return ChangeStatus.REFUSED, f"{ending.refusal.with_hint} Nothing was sent."
         if suspension := self._suspension(ending.error):
             return ChangeStatus.UNKNOWN, suspension
-        cause = f"{self.title} did not complete: {_sentence(ending.undone_for)} " if ending.undone_for else ""
+        failure = self._verb.failure or f"{self.title} did not complete"
+        cause = f"{failure}: {_sentence(ending.undone_for)} " if ending.undone_for else ""
         if ending.error is not None:
             return ChangeStatus.FAILING, f"{cause}{_sentence(ending.error)} Steps remain: run dnet-tui recover."
         message = cause + " ".join(self.sentences)
