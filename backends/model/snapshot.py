@@ -167,7 +167,10 @@ class Snapshot:
     network_mounts: Mapping[str, tuple[str, ...]] = field(default_factory=_empty)
     """Mount points of network file systems, by node ID. Nodes whose mount table was not read are absent."""
     killed: Mapping[str, float] = field(default_factory=_empty)
-    """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
+    """Time of the last OOM kill, by service ID, or by container ID for standalone containers.
+
+    It is 0 for a container whose limits have been updated since.
+    """
     network_faults: tuple[NetworkCheckFault, ...] = ()
     """Problems found by the most recent run of the doctor."""
     diagnoses: Mapping[str, KnownCause] = field(default_factory=_empty)

@@ -380,8 +380,14 @@ def _guard_findings(s: Snapshot, now: float) -> Iterator[Finding]:
 
 
 def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
-    """Yields a warning for each service or container that was recently OOM-killed but has recovered."""
+    """Yields a warning for each service or container that was recently OOM-killed but has recovered.
+
+    An update that has completed since then has replaced what was killed.
+    """
     for id, at in s.killed.items():
+        update = s.services[id].update if id in s.services else None
+        if update is not None and update.state == "completed" and (update.completed or 0.0) > at:
+            continue
         subject = s.services.get(id) or s.containers.get(id)
         healthy = id not in health or health[id].severity not in ("err", "warn", "chg")
         if subject is not None and ONE_OFF_LABEL not in subject.labels and healthy and now - at < RECENT:

@@ -134,6 +134,9 @@ def _container(draft: SnapshotDraft, event: Event) -> None:
                 del killed[old]
         killed[id] = event.time
         return
+    if action == "update" and event.id in draft.field("killed"):
+        draft.map("killed")[event.id] = 0.0
+        return
     if action == "commit":
         draft.dirty.add(Dirty(Kind.IMAGE, "whole", "", event.node_id))
         return

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.model import Container, Event, Key, Kind, Node, Service, Snapshot, Task
+import pytest
+
+from backends.model import Container, Event, Key, Kind, Node, Service, Snapshot, Task, UpdateStatus
 from backends.model.load import Load, NodeLoad
 from backends.state.findings import findings
 from backends.state.fold.inputs import EngineEvents
@@ -88,6 +90,21 @@ def test_memory_and_disk_pressure_are_stable_findings() -> None:
         "n1": NodeLoad(containers={"a" * 12: Load(1.0, 105, 110)}, at=2.0, under_pressure=("a" * 12,)),
     }
     assert findings(replace(snapshot, load=moved), 5.0) is first
+
+
+@pytest.mark.parametrize(("completed", "is_found"), [(90.0, True), (120.0, False)])
+def test_an_update_after_an_oom_kill_ends_its_finding(completed, is_found) -> None:
+    update = UpdateStatus(state="completed", started=completed - 30, completed=completed)
+    service = Service(id="s", name="web", replicas=2, desired=2, running=2, update=update)
+    snapshot = replace(swarm(), services={"s": service}, killed={"s": 100.0})
+    assert any("OOM-killed" in finding.message for finding in findings(snapshot, 200.0)) is is_found
+
+
+def test_new_limits_end_the_oom_finding_of_a_container_until_the_next_kill() -> None:
+    store = Store(Snapshot(containers={"c": Container(id="c", name="db", state="running")}))
+    for at, action, count in ((1000.0, "oom", 1), (1010.0, "update", 0), (1020.0, "oom", 1)):
+        store.apply([EngineEvents([Event(time=at, type="container", action=action, id="c")])])
+        assert len(findings(store.snapshot, at)) == count
 
 
 def test_oom_kill_is_a_finding_until_it_expires() -> None:
