@@ -266,6 +266,15 @@ class Case:
         return task.state == "complete" and lasted_until_unhealthy(check, self.lifetime(task))
 
     @property
+    def is_in_start_period(self) -> bool:
+        """Whether the task has not passed its health check yet, and Docker still overlooks the failures."""
+        if self.in_swarm:
+            is_starting = self.task.state == "starting"
+        else:
+            is_starting = self.task.is_up and nested(self.container, "State", "Health", "Status") == "starting"
+        return is_starting and self.node_time - (self.task.since or 0.0) < self.healthcheck.start_period
+
+    @property
     def was_oom_killed(self) -> bool:
         return bool(nested(self.container, "State", "OOMKilled"))
 

@@ -27,6 +27,8 @@ _GIVEN_UP = {
     Problem.ROLLED_BACK: "Swarm has rolled the update back",
 }
 _FROM_SOCKETS = (ServiceCause.CHECK_PORT, ServiceCause.CHECK_ADDRESS, ServiceCause.CHECK_IPV6)
+#: The check cannot run, however long the program has to start.
+_BROKEN_CHECK = (ServiceCause.CHECK_FORM, ServiceCause.CHECK_NO_SHELL, ServiceCause.CHECK_TOOL_MISSING)
 _STAGE_OF_STATE = {
     "new": TaskStage.ALLOCATION,
     "pending": TaskStage.SCHEDULING,
@@ -39,7 +41,9 @@ _STAGE_OF_STATE = {
 
 def diagnose(case: Case) -> Diagnosis:
     try:
-        return _examined(case) if case.is_examined else _diagnose(case)
+        diagnosis = _examined(case) if case.is_examined else _diagnose(case)
+        may_only_be_slow = diagnosis.explanation.cause not in _BROKEN_CHECK and case.is_in_start_period
+        return replace(diagnosis, may_only_be_slow=may_only_be_slow)
     except Exception as error:
         service, stage = case.service, _STAGE_OF_STATE.get(case.task.state, TaskStage.PROGRAM)
         bare = Diagnosis(service.key, service.name, case.health.state, stage, _bare(case), case.task.id)

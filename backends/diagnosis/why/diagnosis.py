@@ -73,6 +73,8 @@ class Diagnosis:
     """What it has noticed besides the cause, or without being sure that it is a problem."""
     compose: tuple[str, ...] = ()
     """For a container of a Compose project, the fix as a change to its file."""
+    may_only_be_slow: bool = False
+    """True if the task is in its start period, and waiting may remove the cause."""
 
     @property
     def known(self) -> KnownCause:

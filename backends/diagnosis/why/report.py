@@ -101,11 +101,12 @@ class WhyEntry:
         if not (self.is_problem or has_cause or (diagnosis.error and self.key.kind is Kind.CONTAINER)):
             return entry
         is_stopped = self.state == "stopped" and self.key.kind is Kind.SERVICE
+        is_early = diagnosis.may_only_be_slow and not self.is_problem
         if self.may_have_failed:
             entry = replace(entry, state="failed")
         return replace(
             entry,
-            is_problem=not is_stopped,
+            is_problem=not (is_stopped or is_early),
             diagnosis=diagnosis,
             sentence=diagnosis.explanation.sentence,
             error=diagnosis.error,

@@ -68,6 +68,19 @@ def test_a_paused_container_is_not_blamed_for_its_log():
     assert (entry.state, entry.is_problem, entry.diagnosis) == ("paused", False, None)
 
 
+@pytest.mark.parametrize(("period", "is_problem"), [(60, False), (5, True)])
+def test_a_closed_port_in_the_start_period_is_no_problem_yet(period, is_problem):
+    entry = explained(
+        inspected_state={"Health": {"Status": "starting"}},
+        config={"Healthcheck": {"Test": ["CMD", "check"], "StartPeriod": period * 10**9}},
+        host={"PortBindings": {"80/tcp": [{"HostPort": "8080"}]}},
+        answers={ListenersQuery("", "c1"): {81: ("::",)}},
+        health="starting",
+        **RUNNING,
+    )
+    assert (entry.is_problem, entry.is_fine) == (is_problem, False)
+
+
 def test_a_limit_is_raised_in_place_and_the_container_started():
     entry = explained(
         exit_code=137, inspected_state={"OOMKilled": True}, host={"Memory": 1 << 26, "MemorySwap": 1 << 27}

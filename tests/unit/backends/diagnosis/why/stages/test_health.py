@@ -6,6 +6,7 @@ from backends.diagnosis.faults.fix_plan import DockerFix, plan_fix
 from backends.diagnosis.why.conclude import diagnose, strongest
 from backends.diagnosis.why.explain import explain
 from backends.diagnosis.why.queries import ContainerFile, ListenersQuery
+from backends.diagnosis.why.report import why_entries
 from backends.diagnosis.why.stages.listening import configured
 from backends.model import Healthcheck, Task
 from tests.unit.backends.diagnosis.why.cases import NOW, case_of
@@ -139,3 +140,18 @@ def test_start_period_does_not_hide_a_check_that_never_passed(error, cause):
     result = diagnose(case_of(error="", task=task, healthcheck=check, snapshot={"tasks": tasks})).explanation
     assert result.cause == cause
     assert "start-period" not in str(result.fix)
+
+
+@pytest.mark.parametrize(
+    ("period", "output", "is_problem"),
+    [(60, "Connection refused", False), (15, "Connection refused", True), (60, "sh: curl: not found", True)],
+)
+def test_a_failed_check_in_the_start_period_is_explained_but_is_no_problem_yet(period, output, is_problem):
+    task = {"state": "starting", "desired_state": "running", "exit_code": None, "since": NOW - 20}
+    container = {"State": {"Health": {"Log": [{"ExitCode": 1, "Output": output}]}}}
+    check = Healthcheck(test=("CMD-SHELL", CURL), start_period=period)
+    files = {"/bin/sh": ContainerFile(True, mode=0o755)}
+    case = case_of(error="", task=task, container=container, healthcheck=check, files=files)
+    (entry,) = why_entries(case.snapshot, case.service.key, NOW)
+    entry = entry.explained(diagnose(case))
+    assert (entry.is_problem, entry.is_fine, "health check" in entry.sentence) == (is_problem, False, True)
