@@ -75,15 +75,19 @@ def _read_only(case: Case, match: re.Match[str]) -> Explanation | None:
     return Explanation(cause, message, (), fix, advice if path.count("/") > 1 else "", True)
 
 
+def _granted(case: Case, file: ContainerFile, ids: tuple[int | None, int]) -> int:
+    """Returns the three mode bits that apply to the user."""
+    in_group = file.gid == ids[1] or str(file.gid) in (process.spec(case).get("Groups") or ())
+    return file.mode >> (6 if file.uid == ids[0] else 3 if in_group else 0) & 7
+
+
 def _obstacle(case: Case, path: str, ids: tuple[int | None, int], needed: int) -> tuple[str, ContainerFile] | None:
     """Returns the file or parent directory whose mode stops the user. If ``needed`` is 0, only the owner passes."""
     names = [str(name) for name in (path, *PurePosixPath(path).parents[:-1])][:8]
     files = [(name, file) for name in names if (file := case.file(name)) and file.exists]
     for depth, (name, file) in reversed(list(enumerate(files))):
-        in_group = file.gid == ids[1] or str(file.gid) in (process.spec(case).get("Groups") or ())
-        granted = file.mode >> (6 if file.uid == ids[0] else 3 if in_group else 0)
         wanted = 1 if depth else needed
-        if wanted & ~granted if wanted else file.uid != ids[0]:
+        if wanted & ~_granted(case, file, ids) if wanted else file.uid != ids[0]:
             return name, file
     return None
 
@@ -152,12 +156,10 @@ def _lacking_permission(case: Case, written: str, access: int) -> Explanation | 
     elif mount and mount.filesystem.startswith(("nfs", "cifs")):
         fix, advice = NO_FIX, "Set the owner on the file server. NFS maps root to nobody unless it has no_root_squash."
     elif mount and _may_change_owner(case, mount, file) and (source := process.host_path(case, mount)):
-        fix = Fix.of(FixEffect.FILE_OWNER, "chown -R", uid or "UID", source, placeholders=() if uid else ("UID",))
-        if file and file.uid == uid:
-            fix = Fix.of(FixEffect.FILE_MODE, "chmod -R u+rwX", source)
-        elif mount.type == "volume" and not re.search("postgres|mysql", mount.target):  # these need it empty
-            fix = Fix.chain(Fix.of(FixEffect.KEEP_VOLUME_OWNER, "mkdir -p", f"{source}/.keep"), fix)
-        fix = fix.on(case.node).warned(f"Other users of {source} may lose access.")
+        if uid and file and not file.is_directory and not _granted(case, file, (uid, gid)) & _READ:
+            fix = _open_file(case, mount, path, file, uid)
+        else:
+            fix = _open_mount(case, mount, source, path, file, uid)
         others = (one for one in case.service.mounts if one != mount and one.type == "bind" and one.holds_data)
         evidence += tuple(f"If it also writes to {one.source}, that needs the same owner." for one in others)
     elif mount and file and file.gid and needed and file.mode >> 3 & needed == needed:
@@ -168,6 +170,30 @@ def _lacking_permission(case: Case, written: str, access: int) -> Explanation | 
         fix = fix if uid or not case.config else NO_FIX
         advice = "" if mount else f"It is safer to make {user} the owner of {path} in the Dockerfile."
     return Explanation(cause, message, evidence, fix, advice or _finding_uid(case, fix), confirmed)
+
+
+def _open_file(case: Case, mount: MountSpec, path: str, file: ContainerFile, uid: int) -> Fix:
+    """Gives the user one file of a mount."""
+    if file.uid == uid:
+        return fixes.on_file(case, mount, path, FixEffect.FILE_MODE, "-exec", "chmod", "u+rw", "{}", "+")
+    fix = fixes.on_file(case, mount, path, FixEffect.FILE_OWNER, "-exec", "chown", str(uid), "{}", "+")
+    return fix.warned("The file's present owner may lose access.")
+
+
+def _open_mount(
+    case: Case, mount: MountSpec, source: str, path: str, file: ContainerFile | None, uid: int | None
+) -> Fix:
+    """Gives the user a whole mount. ``file`` is the obstacle at ``path``, if it is known."""
+    warning = f"Other users of {source} may lose access."
+    if file and file.uid == uid:
+        return Fix.of(FixEffect.FILE_MODE, "chmod -R u+rwX", source).on(case.node).warned(warning)
+    fix = Fix.of(FixEffect.FILE_OWNER, "chown -R", uid or "UID", source, placeholders=() if uid else ("UID",))
+    may_be_empty = file is None or path == mount.target
+    must_be_empty = re.search("postgres|mysql", mount.target)
+    if mount.type == "volume" and may_be_empty and not must_be_empty:
+        fix = Fix.chain(Fix.of(FixEffect.KEEP_VOLUME_OWNER, "mkdir -p", f"{source}/.keep"), fix)
+        warning += " .keep is there because Docker resets the owner of an empty volume at each start."
+    return fix.on(case.node).warned(warning)
 
 
 def _finding_uid(case: Case, fix: Fix) -> str:

@@ -72,6 +72,34 @@ def test_owner_is_checked(log):
     assert "chown" not in explained(log, **DATA, files={"/data": ContainerFile(True, True, 0o755, 472)})
 
 
+@pytest.mark.parametrize(
+    ("file", "fix"),
+    [
+        (ContainerFile(True, mode=0o600), "find /srv/data -path /srv/data/key -not -type l -exec chown 472 '{}' +"),
+        (ContainerFile(True, uid=472), "find /srv/data -path /srv/data/key -not -type l -exec chmod u+rw '{}' +"),
+        (ContainerFile(True, mode=0o644), "chown -R 472 /srv/data"),
+        (ContainerFile(True, True, 0o700), "chown -R 472 /srv/data"),
+    ],
+)
+def test_one_unreadable_file_is_fixed_alone(file, fix):
+    files = {"/data": ContainerFile(True, True, 0o755), "/data/key": file}
+    assert f"| {fix} |" in explained("open /data/key: permission denied", **DATA, files=files)
+
+
+@pytest.mark.parametrize("is_empty", [True, False])
+def test_only_a_volume_that_may_be_empty_gets_a_directory_and_is_told_why(is_empty):
+    directory = ContainerFile(True, True, 0o755)
+    case = case_of(
+        "mkdir /data/a/b: permission denied",
+        user="472",
+        mounts=(MountSpec(type="volume", source="data", target="/data"),),
+        files={"/data": directory} | ({} if is_empty else {"/data/a": directory}),
+    )
+    fix = RULES[0](case).fix
+    assert "chown -R 472" in str(fix)
+    assert (".keep" in str(fix), ".keep is there because" in fix.warning) == (is_empty, is_empty)
+
+
 @pytest.mark.parametrize("source", ["/", "/etc/", "/var/log", "/srv/../usr/lib", "/home/me", "/var/lib/docker/volumes"])
 def test_system_directories_keep_their_owner(source):
     assert "--user" in explained("touch: /data/a: Permission denied", **bind(source))
