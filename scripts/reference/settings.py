@@ -40,7 +40,7 @@ SECTIONS = {
         "address is a node's IP address.",
     ),
     "record": (declared(settings.RecordSettings), "See [recording](../timeline.md#recording)."),
-    "alarms": (settings.ALARM_SETTINGS, "See [alarms](../load.md#alarms) and [notifications](../notifications.md)."),
+    "alarms": (settings.alarm_settings(), "See [alarms](../load.md#alarms) and [notifications](../notifications.md)."),
     "alarms.RULE": (settings.RULE_SETTINGS, "The defaults depend on the [rule](#alarm-rules)."),
 }
 

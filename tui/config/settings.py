@@ -93,18 +93,6 @@ NODE_SETTINGS = {
     "socket": Setting(TEXT, "The Docker socket on the node."),
     "sudo": Setting(BOOL, "Overrides `ssh_sudo`."),
 }
-ALARM_SETTINGS = {
-    "command": Setting(
-        values.PROGRAM,
-        "A program and its arguments. It gets the alarm as JSON on stdin, never as arguments, and may run for 10 s.",
-    ),
-    "webhook": Setting(
-        values.WEBHOOK, "A Slack, Discord, Mattermost or ntfy URL, to which `dnet-tui record` posts. It is a secret."
-    ),
-    "webhook_format": Setting(
-        one_of(("slack", "discord", "mattermost", "ntfy")), "Needed only if the URL does not show the service."
-    ),
-}
 RULE_SETTINGS = {
     "notify": Setting(
         values.CHANNELS,
@@ -116,6 +104,23 @@ RULE_SETTINGS = {
     "off": Setting(values.PATTERNS, 'Names that never fire, such as `["test_*"]`. `true` disables the rule.'),
     "for": Setting(values.DURATION, "How long the problem must last."),
 }
+
+
+def alarm_settings() -> dict[str, Setting]:
+    """The keys of ``[alarms]`` other than the rules. A function, so that the first paint does not load the formats."""
+    from backends.operations.notify.formats import FORMATS
+
+    *titles, last = (each.title for each in FORMATS.values())
+    return {
+        "command": Setting(
+            values.PROGRAM,
+            "A program and its arguments. It gets the alarm as JSON on stdin, never as arguments, and may run for 10 s.",
+        ),
+        "webhook": Setting(
+            values.WEBHOOK, f"A {', '.join(titles)} or {last} URL, to which `dnet-tui record` posts. It is a secret."
+        ),
+        "webhook_format": Setting(one_of(tuple(FORMATS)), "Needed only if the URL does not show the service."),
+    }
 
 
 class AlarmSettings(Struct, frozen=True, kw_only=True):
@@ -486,7 +491,7 @@ class _SettingsReader:
         from backends.state.alarms import RULES, WEBHOOK
 
         table = _table(value, "[alarms]")
-        read = self._read(table, at, {**ALARM_SETTINGS, **{rule.id: self._rule for rule in RULES}})
+        read = self._read(table, at, {**alarm_settings(), **{rule.id: self._rule for rule in RULES}})
         command, webhook = read.pop("command", ()), read.pop("webhook", None)
         if (chosen := read.pop("webhook_format", None)) and webhook:
             webhook = replace(webhook, format=chosen)

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from typing import Literal
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from backends.operations.notify.formats import format_of
 from backends.util.redaction import HIDDEN
 
-WebhookFormat = Literal["slack", "discord", "mattermost", "ntfy"]
 #: A part of the URL that is at least this long is a token, whatever text it appears in.
 _TOKEN_LENGTH = 16
 
@@ -17,7 +16,8 @@ _TOKEN_LENGTH = 16
 @dataclass(frozen=True, slots=True)
 class Webhook:
     url: str = field(repr=False)
-    format: WebhookFormat
+    format: str
+    """A key of ``FORMATS``."""
 
     def masked(self, text: str, *, shortest: int = _TOKEN_LENGTH) -> str:
         """Hides the URL in a text, and each of its parts that has at least ``shortest`` characters."""
@@ -43,12 +43,4 @@ def parse_webhook(value: object) -> Webhook:
         is_valid = False
     if not is_valid:
         raise ValueError(f"{expected}, with a valid host and port.")
-    return Webhook(value, _format_of(url.hostname or "", url.path))
-
-
-def _format_of(host: str, path: str) -> WebhookFormat:
-    if re.fullmatch(r"/api(/v\d+)?/webhooks/\d+/[^/]+/?", path):
-        return "discord"
-    if re.search(r"/hooks/[^/]+/?$", path):
-        return "mattermost"
-    return "ntfy" if "ntfy" in host else "slack"
+    return Webhook(value, format_of(url.hostname or "", url.path))

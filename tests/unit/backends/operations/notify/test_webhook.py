@@ -13,10 +13,11 @@ from msgspec.structs import replace
 from backends.model import Key, Kind
 from backends.operations.notify.address import Webhook, parse_webhook
 from backends.operations.notify.command import run_command
-from backends.operations.notify.formats import LIMITS, request_for
+from backends.operations.notify.formats import FORMATS, WebhookFormat, WebhookRequest, request_for
 from backends.operations.notify.notification import DeliveryFailed, Notification
 from backends.operations.notify.webhook import REFUSED_DELAY, post
 from tests.webhook_receiver import TOKEN, Receiver
+from tui.config.settings import alarm_settings
 
 pytestmark = pytest.mark.real_time
 
@@ -48,6 +49,7 @@ def text_of(format: str, notification: Notification) -> str:
         ("https://discord.com/api/v10/webhooks/12/x/slack", "slack"),
         ("https://example.net/chat/hooks/x", "mattermost"),
         ("https://ntfy.sh/x", "ntfy"),
+        ("https://ntfy.example.net/hooks/x", "mattermost"),
         ("https://:tk_x@ntfy.example.net/x", "ntfy"),
         ("http://[::1]:8080/x", "slack"),
     ],
@@ -56,7 +58,15 @@ def test_the_format_follows_from_the_url(url: str, format: str) -> None:
     assert parse_webhook(url).format == format
 
 
-@pytest.mark.parametrize("format", LIMITS)
+def test_one_declaration_adds_a_format(monkeypatch: pytest.MonkeyPatch) -> None:
+    added = WebhookFormat("Pager", lambda notification, limit: WebhookRequest(b"%d" % limit), 160, host=r"^pager\.")
+    monkeypatch.setitem(FORMATS, "pager", added)
+    assert request_for(parse_webhook("https://pager.example.net/x").format, PROBLEM).body == b"160"
+    assert alarm_settings()["webhook_format"].type.read("pager") == "pager"
+    assert "ntfy or Pager URL" in alarm_settings()["webhook"].description
+
+
+@pytest.mark.parametrize("format", FORMATS)
 def test_a_message_has_the_cause_and_the_exact_fix(format: str) -> None:
     assert f"Cause: it needs DB_HOST\nFix: {PROBLEM.fix}\nWarning: it restarts.\n" in text_of(format, PROBLEM)
 
@@ -82,13 +92,13 @@ def test_mentions_and_previews_are_off() -> None:
     assert (discord["allowed_mentions"], discord["flags"]) == ({"parse": []}, 4)
 
 
-@pytest.mark.parametrize("format", LIMITS)
+@pytest.mark.parametrize("format", FORMATS)
 @pytest.mark.parametrize("character", ["x", "&", "`", "😀"])
 def test_a_long_message_fits_and_never_has_half_a_fix(format: str, character: str) -> None:
     long = character * 5000
     fields = dict.fromkeys(("name", "context", "text", "cause", "error", "advice", "fix"), long)
     text = text_of(format, replace(PROBLEM, **fields, affected=(long,) * 50, quiet_for=900))
-    assert (len(text.encode()) <= LIMITS[format], "Fix: too long" in text) == (True, True)
+    assert (len(text.encode()) <= FORMATS[format].limit, "Fix: too long" in text) == (True, True)
     assert PROBLEM.fix in text_of(format, replace(PROBLEM, cause=long))
 
 
