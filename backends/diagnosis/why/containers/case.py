@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from msgspec import structs
 
@@ -75,6 +75,20 @@ class ContainerCase(Case):
         return replace(self, service=other, health=_health(task), task=task, dependents=dependents, is_examined=False)
 
 
+class _StandIn(NamedTuple):
+    """What presents one container."""
+
+    container: Container
+    is_in_loop: bool
+    spec: Spec
+    task: Task
+    service: Service
+
+
+class _ListedStandIns(dict[str, dict[str, _StandIn]]):
+    """By node and container ID."""
+
+
 def container_case(
     snapshot: Snapshot, container: Container, now: float, answers: Mapping[Query[Any], object]
 ) -> ContainerCase:
@@ -89,9 +103,14 @@ def container_case(
     read = list(dict.fromkeys((container.id, *(one.id for one in peers))))[: _MAX_PEERS + 1]
     inspected = {id: asker.ask(InspectQuery(container.node_id, Kind.CONTAINER, id)) or {} for id in read}
     image = asker.ask(InspectQuery(container.node_id, Kind.IMAGE, container.image_id)) or {}
-    specs = {one.id: _spec(one, inspected.get(one.id, {}), image if one is container else {}) for one in on_node}
-    tasks = {one.id: _task(one, inspected.get(one.id, {}), is_looping(one, snapshot), asker.ask) for one in on_node}
-    services = {one.id: _service(one, specs[one.id], tasks[one.id]) for one in on_node}
+    stand_ins = _as_listed(on_node, asker) | {
+        one.id: _stand_in(one, inspected[one.id], image if one is container else {}, asker)
+        for one in on_node
+        if one.id in inspected
+    }
+    specs = {id: one.spec for id, one in stand_ins.items()}
+    tasks = {id: one.task for id, one in stand_ins.items()}
+    services = {id: one.service for id, one in stand_ins.items()}
     names = {one.name for one in services.values()}
     presented = replace(
         snapshot,
@@ -107,6 +126,27 @@ def container_case(
     return ContainerCase(
         presented, service, _health(task), task, now, answers, asker.asked, is_examined=is_examined, specs=specs
     )
+
+
+def _stand_in(container: Container, inspected: Spec, image: Spec, asker: Case) -> _StandIn:
+    is_in_loop = is_looping(container, asker.snapshot)
+    spec, task = _spec(container, inspected, image), _task(container, inspected, is_in_loop, asker.ask)
+    return _StandIn(container, is_in_loop, spec, task, _service(container, spec, task))
+
+
+def _as_listed(on_node: list[Container], asker: Case) -> dict[str, _StandIn]:
+    """Presents a node's containers by what their list tells. That needs no answer, so it is cached."""
+    by_node, node_id = asker.snapshot.caches[_ListedStandIns], on_node[0].node_id
+    earlier = by_node.get(node_id, {})
+
+    def current(container: Container) -> _StandIn:
+        known = earlier.get(container.id)
+        if known and (known.container, known.is_in_loop) == (container, is_looping(container, asker.snapshot)):
+            return known
+        return _stand_in(container, {}, {}, asker)
+
+    by_node[node_id] = {one.id: current(one) for one in on_node}
+    return by_node[node_id]
 
 
 def _with_shared_networks(container: Container, snapshot: Snapshot) -> Container:

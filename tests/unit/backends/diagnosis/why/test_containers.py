@@ -1,5 +1,7 @@
 """Standalone containers, and fixes in their own terms."""
 
+from dataclasses import replace
+
 import msgspec
 import pytest
 import yaml
@@ -79,6 +81,15 @@ def test_a_closed_port_in_the_start_period_is_no_problem_yet(period, is_problem)
         **RUNNING,
     )
     assert (entry.is_problem, entry.is_fine) == (is_problem, False)
+
+
+def test_an_unread_container_is_presented_again_only_when_it_has_changed():
+    app = Container(id="c1", name="app", image="app:1", state="running")
+    snapshot = Snapshot(taken=NOW, containers={"c1": app, "c2": CACHE})
+    first, second = (container_case(snapshot, app, NOW, {}).snapshot for _ in range(2))
+    assert second.services["c2"] is first.services["c2"]
+    stopped = replace(snapshot, containers={"c1": app, "c2": msgspec.structs.replace(CACHE, state="exited")})
+    assert (first.tasks["c2"].is_up, container_case(stopped, app, NOW, {}).snapshot.tasks["c2"].is_up) == (True, False)
 
 
 def test_a_limit_is_raised_in_place_and_the_container_started():
