@@ -25,7 +25,7 @@ from backends.state.health_checks import START_AND_STOP, effective_check, lasted
 from backends.state.relations import relations
 from backends.state.secrets import service_secrets
 from backends.state.service_health import ServiceHealth
-from backends.util.redaction import SecretValues, redacted_text, secrets_of
+from backends.util.redaction import NO_SECRETS, SecretValues, redacted_text, secrets_of
 
 #: How Swarm begins the error of a task whose program has failed.
 NON_ZERO_EXIT = "task: non-zero exit"
@@ -71,6 +71,8 @@ class Case:
     """Can be a cached ``records``, because the rules are applied again after each answer."""
     is_examined: bool = False
     """True if Swarm sees no problem, and the question is whether the running ``task`` works."""
+    more_secrets: SecretValues = NO_SECRETS
+    """Those that ``service`` lacks."""
 
     in_swarm: ClassVar[bool] = True
     """False for a standalone container, which is presented as a service."""
@@ -151,7 +153,7 @@ class Case:
     @cached_property
     def _long_lines(self) -> tuple[str, ...]:
         """Masks the lines that will be cut, since a part of a secret would not be recognized."""
-        masked = self._secrets.text
+        masked = self.secrets.text
         return tuple(masked(text) if len(text) > MAX_LINE else text for _, text in self.timed_log or ())
 
     @cached_property
@@ -189,13 +191,13 @@ class Case:
         return advice and f"The program says: {self.quote(advice)}."
 
     @cached_property
-    def _secrets(self) -> SecretValues:
+    def secrets(self) -> SecretValues:
         """After a rollback, ``service`` has those of the update that failed."""
-        secrets = service_secrets(self.service, self.snapshot)
+        secrets = service_secrets(self.service, self.snapshot) | self.more_secrets
         return secrets | secrets_of(self.service) if self.service.is_rolled_back else secrets
 
     def masked(self, text: str) -> str:
-        return redacted_text(self._secrets.text(text))
+        return redacted_text(self.secrets.text(text))
 
     def quote(self, text: str) -> str:
         """Masks before it shortens, since a part of a secret would not be recognized."""

@@ -14,9 +14,8 @@ from backends.diagnosis.why.last_change import LastChange, as_attempted, last_ch
 from backends.diagnosis.why.log.errors import excerpt
 from backends.diagnosis.why.stages.program.settings import empty_variables
 from backends.diagnosis.why.stages.running.result import vagueness
-from backends.state.secrets import service_secrets
 from backends.state.service_health import Problem
-from backends.util.redaction import HIDDEN, SecretValues, redacted_text, secrets_of
+from backends.util.redaction import HIDDEN, SecretValues, secrets_of
 from backends.util.wording import listing
 
 #: Why Swarm makes no further attempt, even if the cause is gone.
@@ -51,17 +50,16 @@ def diagnose(case: Case) -> Diagnosis:
 
 
 def _diagnose(case: Case) -> Diagnosis:
-    problem, secrets = case.health.problem, service_secrets(case.service, case.snapshot)
+    problem = case.health.problem
     has_changed = case.service.previous_image or case.service.is_rolled_back
     change = last_change(case) if has_changed and not _lacks_failed_task(case) else LastChange()
     if problem is Problem.ROLLED_BACK:
         case = as_attempted(case)
-        secrets |= secrets_of(case.service)
-    log = tuple(_safe(text, secrets) for text in excerpt(case.log, case.error))
+    log = tuple(map(case.masked, excerpt(case.log, case.error)))
     explanation = explain(case) or _unexplained(case)
-    explanation = replace(explanation, advice=_safe(explanation.advice, secrets))  # before it may quote a placeholder
+    explanation = replace(explanation, advice=case.masked(explanation.advice))  # before it may quote a placeholder
     if explanation.cause is ServiceCause.LOG_DRIVER:  # a ``Service`` lacks the driver's options
-        secrets |= secrets_of(case.task_spec)
+        case = replace(case, more_secrets=secrets_of(case.task_spec))
     stage, retry = explanation.cause.spec.stage, NO_FIX
     if explanation.cause is ServiceCause.UNEXPLAINED:
         stage = _STAGE_OF_STATE.get(case.task.state, stage)
@@ -93,37 +91,37 @@ def _diagnose(case: Case) -> Diagnosis:
         case.service.name,
         case.health.state,
         stage,
-        _redacted(explanation, secrets),
+        _redacted(explanation, case),
         case.task.id,
         case.node,
         case.task.error,
         log,
         change.lines,
         change.since_working,
-        tuple(_safe(text, secrets) for text in unchecked),
+        tuple(case.masked(text) for text in unchecked),
         inaccessible,
-        _without_secrets(retry, secrets),
+        _without_secrets(retry, case.secrets),
         case.service.version,
     )
 
 
 def _examined(case: Case) -> Diagnosis:
     """The explanation is ``UNEXPLAINED`` if no check has found a problem."""
-    results, secrets = examine(case), service_secrets(case.service, case.snapshot)
+    results = examine(case)
     problems = sorted((one.problem for one in results if one.problem), key=vagueness)
     explanation = _with_fix(problems[0], problems[0].fix, case) if problems else _bare(case)
     others = (one.sentence for one in problems if one.cause not in (explanation.cause, ServiceCause.REPEATED_ERROR))
     unchecked, inaccessible = _unchecked(case)
 
     def safe(*texts: str) -> tuple[str, ...]:
-        return tuple(_safe(text, secrets) for text in texts if text)
+        return tuple(case.masked(text) for text in texts if text)
 
     return Diagnosis(
         case.service.key,
         case.service.name,
         case.health.state,
         TaskStage.RUNNING,
-        _redacted(replace(explanation, advice=_safe(explanation.advice, secrets)), secrets),
+        _redacted(replace(explanation, advice=case.masked(explanation.advice)), case),
         case.task.id,
         case.node,
         log=safe(*excerpt(case.log)) if problems else (),
@@ -214,19 +212,15 @@ def _unchecked(case: Case) -> tuple[list[str], tuple[str, ...]]:
     return list(dict.fromkeys(lines)), tuple(sorted(nodes))
 
 
-def _safe(text: str, secrets: SecretValues) -> str:
-    return redacted_text(secrets.text(text))
-
-
-def _redacted(explanation: Explanation, secrets: SecretValues) -> Explanation:
+def _redacted(explanation: Explanation, case: Case) -> Explanation:
     is_quoted = not explanation.quote or explanation.quote in explanation.message
     evidence = ("" if is_quoted else f"it logs: {explanation.quote}", *explanation.evidence)
     return replace(
         explanation,
-        message=_safe(explanation.message, secrets),
-        evidence=tuple(_safe(text, secrets) for text in evidence if text),
-        advice=secrets.text(explanation.advice),
-        fix=_without_secrets(explanation.fix, secrets),
+        message=case.masked(explanation.message),
+        evidence=tuple(case.masked(text) for text in evidence if text),
+        advice=case.secrets.text(explanation.advice),
+        fix=_without_secrets(explanation.fix, case.secrets),
     )
 
 
