@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
+from backends.diagnosis.trace.ends import TraceEndpoint
+from backends.diagnosis.trace.owners import owner_of
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
@@ -22,6 +24,7 @@ from backends.diagnosis.why.stages.dependencies import explain_connections
 from backends.diagnosis.why.stages.logins import explain_login
 from backends.diagnosis.why.stages.program.log import explain_record
 from backends.diagnosis.why.stages.running.result import CheckResult, vagueness
+from backends.model import Kind
 from backends.model.spec import nested
 from backends.util.wording import duration, plural, times
 
@@ -107,12 +110,13 @@ def _refused_service(case: Case, record: LogRecord) -> Explanation | None:
     refusal = re.search(r"""(?:no pg_hba.conf entry for host "|Access denied for user \S+@')([\d.]+)""", record.head)
     if refusal is None:
         return None
-    tasks = (task for task in case.snapshot.tasks.values() if task.is_up and task.service_id != case.service.id)
-    addresses = ((task, text) for task in tasks for network in task.networks for text in network.addresses)
-    owners = (
-        case.snapshot.services.get(task.service_id) for task, text in addresses if text.split("/")[0] == refusal[1]
-    )
-    if (client := next(filter(None, owners), None)) is None:
+    addresses = {one.network_id: "".join(one.addresses[:1]) for one in case.task.networks}
+    server = TraceEndpoint(case.service.name, case.task.node_id, case.task.container_id, addresses)
+    owner = owner_of(case.snapshot, refusal[1], server)
+    if owner is None or owner.key.kind is not Kind.TASK:
+        return None
+    client = case.snapshot.services.get(case.snapshot.tasks[owner.key.id].service_id)
+    if client is None or client.id == case.service.id:
         return None
     known = explain_record(case, record, program.known.LOG_RULES)
     advice = known.advice if known else f"Correct the user or password of {client.name}, or grant that account access."

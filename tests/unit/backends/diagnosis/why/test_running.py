@@ -221,6 +221,8 @@ def test_a_refused_login_is_a_problem_only_if_it_is_that_of_a_service():
     client = Task(id="t9", service_id="s2", state="running", networks=networks)
     snapshot = {"services": {"s2": Service(id="s2", name="shop")}, "tasks": {"t9": client}}
     assert cause(examined(*log, snapshot=snapshot)).endswith("it refuses the logins of shop")
+    own = {"tasks": {"t9": Task(id="t9", service_id="s1", slot=2, state="running", networks=networks)}}
+    assert not cause(examined(*log, snapshot=own))
 
 
 def test_the_lock_of_a_running_program_is_not_called_stale():
