@@ -179,6 +179,20 @@ def test_a_named_service_that_is_down_is_a_probable_cause():
     assert cause(diagnosis) == "Probable cause: it needs db, which is scaled to 0"
 
 
+@pytest.mark.parametrize(("network", "is_shared"), [("net", True), ("other", False), (None, False)])
+def test_a_shared_network_is_claimed_only_if_there_is_one(network, is_shared, monkeypatch):
+    # GIVEN a running peer, against which no obstacle is known
+    monkeypatch.setattr("backends.diagnosis.why.stages.running.peers.explain_connections", lambda *_: None)
+    networks = (ServiceNetwork(target=network),) if network else ()
+    snapshot = {
+        "services": {"s2": Service(id="s2", name="db", replicas=1, networks=networks)},
+        "tasks": {"t9": Task(id="t9", service_id="s2", state="running", desired_state="running")},
+        "networks": {id: Network(id=id, name=id, driver="overlay", scope="swarm") for id in ("net", "other")},
+    }
+    diagnosis = examined(env=("DB_HOST=db",), networks=(ServiceNetwork(target="net"),), snapshot=snapshot)
+    assert ("it shares a network with a running db" in diagnosis.checked) is is_shared
+
+
 def test_secrets_in_a_repeated_error_are_masked():
     for last in (1, 120):
         assert "hunter2" not in repr(examined(*repeated("ERROR hunter2 is odd", last), env=("DB_PASSWORD=hunter2",)))
