@@ -53,7 +53,7 @@ TESTS: dict[str, dict[str, Test]] = {
         "name": lambda n, v: v in n["Name"],
         "label": lambda n, v: label(n["Labels"], v),
     },
-    "volume": {"name": lambda o, v: v in o["Name"]},
+    "volume": {"name": lambda o, v: v in o["Name"], "label": lambda o, v: label(o["Labels"], v)},
     "image": {},
 }
 

@@ -90,7 +90,7 @@ class Trial:
 
     async def _launch(self, names: Collection[str]) -> None:
         for name in self._ended(names):
-            self._run.progress(f"starting {name} again, now that others are up")
+            self._run.warn(f"{await self._problem(name)} It got another start once other services were up.")
             await self._run.send(ApiCall("DELETE", f"/services/{segment(self._ids.pop(name))}", missing_ok=True))
             del self._tasks[name]
         waiting = [self._services[name] for name in names]
@@ -146,7 +146,7 @@ class Trial:
             with contextlib.suppress(BackendError, TimeoutError):
                 await self._show_logs(name)
         if others := self._run.state.not_started:
-            sentences.append(f"If it needs {listing(others, 8)}, which did not start, name all with --service.")
+            sentences.append(f"Not started: {listing(others, 8)}. To include one, name each service with --service.")
         return BackendError(" ".join(sentences))
 
     async def _problem(self, name: str) -> str:

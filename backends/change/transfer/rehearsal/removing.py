@@ -12,6 +12,7 @@ from backends.change.steps import segment
 from backends.change.transfer.rehearsal.state import RehearsalState
 from backends.model.api import Engine
 from backends.model.rehearsal import REHEARSAL_LABEL
+from backends.model.spec import Spec, nested
 from backends.nodes.volumes.container import isolation
 from backends.nodes.watchdog import DOCKER_SOCKET, Watchdog
 from backends.util.errors import ApiError, BackendError
@@ -87,11 +88,11 @@ async def remove_all(run: ProcedureRun[RehearsalState]) -> str:
 
 async def _remove(run: ProcedureRun[RehearsalState], engine: Engine, collection: str) -> None:
     deadline = run.clock.monotonic() + _TIMEOUT
-    while ids := await _ids(engine, collection, label=_label(run.state)):
+    while ids := await _own(engine, collection, run.state):
         if run.clock.monotonic() > deadline:
             raise BackendError(f"its engine does not remove the {collection} with the label {_label(run.state)}.")
         for id in ids:
-            users = await _ids(engine, "containers", volume=id) if collection == "volumes" else ()
+            users = await _users(engine, id) if collection == "volumes" else ()
             for container in users:  # its guard, and the helpers of a killed process
                 await _delete(engine, "containers", container)
             await _delete(engine, collection, id)
@@ -104,12 +105,22 @@ async def _delete(engine: Engine, collection: str, id: str) -> None:
         await engine.call("DELETE", f"/{collection}/{segment(id)}", params=params)
 
 
-async def _ids(engine: Engine, collection: str, **wanted: str) -> list[str]:
+async def _list(engine: Engine, collection: str, **wanted: str) -> list[Spec]:
     params = {"filters": json.dumps({key: [value] for key, value in wanted.items()})}
     if collection == "containers":
         listed: Any = await engine.call("GET", "/containers/json", params={**params, "all": "1"})
     else:
         listed = await engine.call("GET", f"/{collection}", params=params)
-    if collection == "volumes":
-        return [volume["Name"] for volume in listed["Volumes"] or ()]
-    return [item.get("ID") or item["Id"] for item in listed or ()]
+    return list((listed["Volumes"] if collection == "volumes" else listed) or ())
+
+
+async def _own(engine: Engine, collection: str, state: RehearsalState) -> list[str]:
+    """Checks each label again, in case a proxy before the engine drops the filter."""
+    listed = await _list(engine, collection, label=_label(state))
+    own = [item for item in listed if nested(item.get("Spec", item), "Labels", REHEARSAL_LABEL) == state.token]
+    return [item.get("ID") or item.get("Id") or item["Name"] for item in own]
+
+
+async def _users(engine: Engine, volume: str) -> list[str]:
+    listed = await _list(engine, "containers", volume=volume)
+    return [row["Id"] for row in listed if any(mount.get("Name") == volume for mount in row["Mounts"])]

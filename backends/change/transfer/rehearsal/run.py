@@ -9,14 +9,15 @@ from functools import partial
 from backends.change.request import secrets_in
 from backends.change.run.executor import Step
 from backends.change.run.outcome import id_of
-from backends.change.run.procedure import ProcedureRun, ProcedureSteps
+from backends.change.run.procedure import Halted, ProcedureRun, ProcedureSteps
+from backends.change.steps import inspect
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.archive.members import MemberScanner, SavedFile
 from backends.change.transfer.rehearsal import choosing, proving, removing
 from backends.change.transfer.rehearsal.state import RehearsalState, TrialVolume
 from backends.change.transfer.requests import Restore
 from backends.model.rehearsal import REHEARSAL_LABEL
-from backends.model.spec import nested
+from backends.model.spec import Spec, nested
 from backends.nodes.volumes import guard
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
@@ -28,7 +29,7 @@ def procedure(state: RehearsalState) -> ProcedureSteps[RehearsalState]:
     return [
         Step("starting the watchdogs", removing.start_watchdogs, is_done=state.resumed),
         Step("rehearsing", _rehearse, is_done=state.resumed, undo=removing.remove_all),
-        Step("removing the temporary objects", removing.remove_all, is_announced=True),
+        Step("removing the temporary objects", _finish, is_announced=True),
     ]
 
 
@@ -38,12 +39,38 @@ async def _rehearse(run: ProcedureRun[RehearsalState]) -> str:
     assert request.manifest is not None
     began = run.clock.monotonic()
     await _fill_volumes(run, request)
-    times = [f"copy {duration(run.clock.monotonic() - began)}"]
+    times = [f"copy {_time(run.clock.monotonic() - began)}"]
     proof = "No service was started, so only the files are proved."
     if run.state.services:
         proof = await _prove(run, request, times)
+        await _check_kept(run)
+    restored = {volume.part for volume in run.state.volumes}
+    if skipped := [part.name for part in request.manifest.parts if part.path not in restored]:
+        proof += f" Not restored: {listing(skipped, 8)}."
     subject = f"{request.manifest.name} as of {request.manifest.created}"
     return f"The rehearsal of {subject} passed ({', '.join(times)}). All checksums match. {proof}"
+
+
+async def _finish(run: ProcedureRun[RehearsalState]) -> str:
+    """If something is left, the verdict still stands, and an undo would only fail again."""
+    try:
+        return await removing.remove_all(run)
+    except BackendError as error:
+        raise Halted(" ".join((*run.sentences, str(error)))) from error
+
+
+async def _check_kept(run: ProcedureRun[RehearsalState]) -> None:
+    """A node that loses touch removes its volumes. A service would then have started on a new, empty one."""
+    for volume in run.state.volumes:
+        engine = await run.cluster.engine_at(volume.node)
+        if not await inspect(engine, "containers", guard.guard_name(run.id, volume.name)):
+            node = run.cluster.snapshot.node_name(volume.node)
+            message = f"the copy of {volume.original} on {node} may have been removed meanwhile, so nothing is proved."
+            raise BackendError(message, hint="Check the connection to that node, and rehearse again.")
+
+
+def _time(seconds: float) -> str:
+    return f"{seconds:.0f} s" if seconds < 600 else duration(seconds)
 
 
 async def _fill_volumes(run: ProcedureRun[RehearsalState], request: Restore) -> None:
@@ -68,15 +95,19 @@ async def _fill_volumes(run: ProcedureRun[RehearsalState], request: Restore) -> 
 
 
 async def _data(run: ProcedureRun[RehearsalState], node: str, source: str) -> NodeData:
-    return NodeData(await run.cluster.engine_at(node), source, run.cluster.snapshot.node_name(node))
+    name = run.cluster.snapshot.node_name(node)
+    return NodeData(await run.cluster.engine_at(node), source, name, _definition(run.state))
+
+
+def _definition(state: RehearsalState) -> Spec:
+    return {"Driver": "local", "Labels": {REHEARSAL_LABEL: state.token}}
 
 
 async def _fill(
     run: ProcedureRun[RehearsalState], volume: TrialVolume, chunks: AsyncIterable[bytes], prefix: str
 ) -> None:
     """The guard creates the volume, and keeps a prune from it."""
-    engine = await run.cluster.engine_at(volume.node)
-    await guard.place(engine, volume.name, run.id, {"Driver": "local", "Labels": {REHEARSAL_LABEL: run.state.token}})
+    await guard.place(await run.cluster.engine_at(volume.node), volume.name, run.id, _definition(run.state))
     data = await _data(run, volume.node, volume.destination)
     await data.stage(run.id, chunks, prefix=prefix)
     run.progress(f"verifying {volume.original}")
@@ -103,13 +134,13 @@ async def _prove(run: ProcedureRun[RehearsalState], request: Restore, times: lis
     services = {nested(call.body, "Name"): call for call in writes if call.parsed.collection == "services"}
     secrets = secrets_of(*request.manifest.services.values(), *(call.body for call in services.values()))
     trial = proving.Trial(run, services, secrets | secrets_in(request))
-    times.append(f"start {duration(await trial.start())}")
+    times.append(f"start {_time(await trial.start())}")
 
     if run.state.checked:
         began = run.clock.monotonic()
         for service, value in zip(run.state.checked, request.options.values("check"), strict=True):
             await trial.check(service, choosing.split_check(value)[1])
-        times.append(f"check {duration(run.clock.monotonic() - began)}")
+        times.append(f"check {_time(run.clock.monotonic() - began)}")
         await trial.confirm()
     return _proof(run.state, trial.unchecked)
 
