@@ -9,7 +9,8 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from backends.diagnosis.why.case import Case
-from backends.diagnosis.why.usage import UsersQuery
+from backends.diagnosis.why.queries import NodeOutputQuery
+from backends.diagnosis.why.usage import Disk, UsersQuery
 from backends.model import MountSpec, Service, Task
 from backends.model.spec import Spec, mapping
 from backends.state.relations import relations
@@ -158,3 +159,19 @@ def host_path(case: Case, mount: MountSpec) -> str:
 def is_within(source: str, other: str) -> bool:
     """Whether a volume name or host path is ``other``, or lies in it."""
     return bool(other) and PurePosixPath(posixpath.normpath(source)).is_relative_to(posixpath.normpath(other))
+
+
+def host_disk(case: Case, path: str, *, with_inodes: bool = False) -> Disk | None:
+    """Reads the file system of a path on the task's node; ``None`` if unknown. Its size omits what is root's alone.
+
+    ``DisksQuery`` gives the same for a running task, whose paths on the node the user may be unable to enter.
+    """
+
+    def total_and_free(option: str) -> tuple[int, int]:
+        output = case.ask(NodeOutputQuery(case.task.node_id, ("df", option, path)))
+        counts = re.search(r" (\d+) +(\d+) +\d+% ", output or "")
+        return (int(counts[1]) + int(counts[2]), int(counts[2])) if counts else (0, 0)
+
+    blocks, free_blocks = total_and_free("-Pk")
+    inodes, free_inodes = total_and_free("-Pi") if with_inodes else (0, 0)
+    return Disk(path, False, blocks << 10, free_blocks << 10, inodes, free_inodes) if blocks else None

@@ -36,7 +36,7 @@ done
 
 @dataclass(frozen=True)
 class Disk:
-    """The file system at a mount point of a container. ``size`` is 0 if its space is unknown."""
+    """The file system at a path of a container or node. ``size`` is 0 if its space is unknown."""
 
     target: str
     is_read_only: bool
@@ -44,6 +44,12 @@ class Disk:
     available: int = 0
     inodes: int = 0
     free_inodes: int = 0
+
+    @property
+    def percent_used(self) -> dict[str, int]:
+        """Of its ``blocks`` and ``inodes``, as far as they are known. Rounds up, like ``df``."""
+        counts = {"blocks": (self.size, self.available), "inodes": (self.inodes, self.free_inodes)}
+        return {unit: 100 - 100 * free // total for unit, (total, free) in counts.items() if total}
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,8 @@ from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.fixes import pin_to
-from backends.diagnosis.why.queries import ApiPathQuery, InspectQuery, NodeOutputQuery, RegistryAnswer, RegistryQuery
+from backends.diagnosis.why.process import host_disk
+from backends.diagnosis.why.queries import ApiPathQuery, InspectQuery, RegistryAnswer, RegistryQuery
 from backends.diagnosis.why.rules import certain, on_error, other_nodes
 from backends.model import Kind, Node, Snapshot
 from backends.model.spec import nested
@@ -165,9 +166,9 @@ def _despite_registry(case: Case, answer: RegistryAnswer, *, is_reached: bool) -
     if (node := case.snapshot.nodes.get(node_id)) and not platform_fits(node, answer.platforms):
         return wrong_platform(case, answer.platforms)
     if root := nested(case.ask(ApiPathQuery(node_id, "/info")), "DockerRootDir"):
-        free = re.search(r"(\d+) +\d+%", case.ask(NodeOutputQuery(node_id, ("df", "-Pk", root))) or "")
-        if free and int(free[1]) << 10 < _LOW_DISK:
-            return _full_disk(case, f"{root} has {size(int(free[1]) << 10)} free")
+        disk = host_disk(case, root)
+        if disk and disk.available < _LOW_DISK:
+            return _full_disk(case, f"{root} has {size(disk.available)} free")
     if answer.used_login:
         message = f"{registry} requires a login, and the service has none or an expired one"
         evidence = ("the registry denies anonymous access, and accepts your login",)

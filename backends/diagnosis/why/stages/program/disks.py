@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import re
-
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.queries import InspectQuery, NodeOutputQuery
+from backends.diagnosis.why.queries import InspectQuery
 from backends.diagnosis.why.usage import Disk, DisksQuery
 from backends.model import Kind, MountSpec
 from backends.model.spec import nested
@@ -65,9 +63,9 @@ def full_unsaid(case: Case) -> Explanation | None:
     sources = {each.get("Destination"): each.get("Source") for each in case.container.get("Mounts") or ()}
     for mount in case.service.mounts if case.task.failed else ():
         if mount.holds_data and (source := sources.get(mount.target)):
-            output = case.ask(NodeOutputQuery(case.task.node_id, ("df", "-Pk", source))) or ""
-            if (space := re.search(r" (\d+) +100% ", output)) and int(space[1]) * 1024 < FULL_BYTES:
-                evidence = (f"{mount.target} has {size(int(space[1]) * 1024)} free.",)
+            disk = process.host_disk(case, source)
+            if disk and disk.percent_used["blocks"] == 100 and disk.available < FULL_BYTES:
+                evidence = (f"{mount.target} has {size(disk.available)} free.",)
                 return full(case, mount, evidence, is_sure=bool(case.logged("SIGBUS|Bus error")))
     return None
 

@@ -10,7 +10,6 @@ from backends.diagnosis.why import fixes, process
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.queries import NodeOutputQuery
 from backends.diagnosis.why.stages.program import disks
 from backends.diagnosis.why.stages.program.configs import places_of
 from backends.diagnosis.why.stages.program.log import LogRule, path_in
@@ -166,14 +165,12 @@ def _no_space(case: Case, match: re.Match[str]) -> Explanation | None:
     if case.is_examined:
         return disks.nearly_full(case, mount.target if mount else "/")
     source = process.host_path(case, mount) if mount else "/var/lib/docker"
-    outputs = [case.ask(NodeOutputQuery(case.task.node_id, ("df", option, source))) for option in ("-P", "-Pi")]
-    used = [int(percent) for output in outputs for percent in re.findall(r" (\d+)% ", output or "")]
-    evidence = tuple(
-        f"{percent}% of its {unit} are in use." for percent, unit in zip(used, ("blocks", "inodes"), strict=False)
-    )
-    if used[1:] and max(used) < 90:
+    disk = process.host_disk(case, source, with_inodes=True)
+    used = disk.percent_used if disk else {}
+    if used and max(used.values()) < 90:
         return None
-    return disks.full(case, mount, evidence, is_sure=max(used, default=0) >= 98)
+    evidence = tuple(f"{percent}% of its {unit} are in use." for unit, percent in used.items())
+    return disks.full(case, mount, evidence, is_sure=max(used.values(), default=0) >= 98)
 
 
 LOG_RULES: tuple[LogRule, ...] = (

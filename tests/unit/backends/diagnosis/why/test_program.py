@@ -2,7 +2,7 @@ import pytest
 
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.diagnosis.why.queries import ContainerFile
+from backends.diagnosis.why.queries import ContainerFile, NodeOutputQuery
 from backends.diagnosis.why.stages.program import RULES
 from backends.model import MountSpec, Resources
 from tests.unit.backends.diagnosis.why.cases import case_of
@@ -84,6 +84,23 @@ def test_owner_is_checked(log):
 def test_one_unreadable_file_is_fixed_alone(file, fix):
     files = {"/data": ContainerFile(True, True, 0o755), "/data/key": file}
     assert f"| {fix} |" in explained("open /data/key: permission denied", **DATA, files=files)
+
+
+@pytest.mark.parametrize(
+    ("blocks", "inodes", "evidence"),
+    [
+        ("1000 950 0 100%", "80 8 72 10%", ("100% of its blocks are in use.", "10% of its inodes are in use.")),
+        ("1000 500 500 50%", "80 80 0 100%", ("50% of its blocks are in use.", "100% of its inodes are in use.")),
+        ("1000 500 500 50%", "0 0 0 -", None),
+    ],
+)
+def test_a_lack_of_space_is_checked_on_the_node(blocks, inodes, evidence):
+    answers = {
+        NodeOutputQuery("n1", ("df", option, "/srv/data")): f"Filesystem\n/dev/sda1 {counts} /srv\n"
+        for option, counts in (("-Pk", blocks), ("-Pi", inodes))
+    }
+    explanation = RULES[0](case_of("write /data/a: no space left on device", **DATA, answers=answers))
+    assert (explanation and explanation.evidence) == evidence
 
 
 @pytest.mark.parametrize("is_empty", [True, False])

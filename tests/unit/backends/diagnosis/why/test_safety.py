@@ -53,7 +53,9 @@ RAN_THERE = {
     "snapshot": {"tasks": {"t0": Task(id="t0", service_id="s1", node_id="n0", container_id="c0", state="shutdown")}},
     "answers": {InspectQuery("", Kind.TASK, "t0"): {"Spec": NO_SOURCE["spec"]}},
 }
-HALF_FULL = {"answers": {NodeOutputQuery("n1", ("df", one, "/var/lib/docker")): " 50% /" for one in ("-P", "-Pi")}}
+HALF_FULL = {
+    "answers": {NodeOutputQuery("n1", ("df", one, "/var/lib/docker")): "x 8 4 4 50% /" for one in ("-Pk", "-Pi")}
+}
 STAGING = beside(env=("POSTGRES_DB=production",)) | {"env": ("DB_HOST=db", "DB_NAME=staging")}
 OLD_DATA = mounted("pg") | {"previous_image": "app:15", "files": {"/data/PG_VERSION": ContainerFile(True, start=b"14")}}
 FOREIGN = beside(labels={STACK_LABEL: "bank"}) | {"answers": {queries.SecretNamesQuery(""): ("bank_token",)}}
