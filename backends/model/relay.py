@@ -11,7 +11,8 @@ from collections import deque
 from collections.abc import Mapping
 
 from backends.model.base import Value
-from backends.model.guard import is_guard
+from backends.model.guard import GUARD_PREFIX, is_guard
+from backends.model.rehearsal import REHEARSAL_PREFIX, is_rehearsal
 
 #: Label on the temporary containers that dnet-tui runs on nodes, and on the images that it imports for them.
 HELPER = "dnet-tui.helper"
@@ -34,6 +35,8 @@ RUN_LABEL = "dnet-tui.relay"
 NODE_LABEL, HUB_LABEL, USER_LABEL = f"{RUN_LABEL}.node", f"{RUN_LABEL}.hub", f"{RUN_LABEL}.user"
 #: Name prefix of every object created for the relay service.
 NAME_PREFIX = "dnet-tui-relay-"
+#: How the names of all hidden objects begin.
+OWN_PREFIXES = (NAME_PREFIX, GUARD_PREFIX, REHEARSAL_PREFIX)
 
 
 class RelayService(Value, frozen=True, kw_only=True):
@@ -62,5 +65,5 @@ def is_relay(name: str, labels: Mapping[str, str]) -> bool:
 
 
 def is_own(name: str, labels: Mapping[str, str]) -> bool:
-    """Returns whether a service, network or config belongs to a relay service or a guard, and so is hidden."""
-    return is_relay(name, labels) or is_guard(name, labels)
+    """Returns whether a service, network or config belongs to a relay service, guard or rehearsal, and so is hidden."""
+    return is_relay(name, labels) or is_guard(name, labels) or is_rehearsal(name, labels)

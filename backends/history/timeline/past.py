@@ -16,8 +16,7 @@ from backends.history.timeline.incident import Observation
 from backends.history.timeline.log_messages import Topic, engine_message, kernel_message
 from backends.history.timeline.sources import NodeSources, Sources
 from backends.model import Event, EventSource, Key, Kind, Node, Service, Task
-from backends.model.guard import GUARD_PREFIX
-from backends.model.relay import HELPER, NAME_PREFIX
+from backends.model.relay import HELPER, OWN_PREFIXES
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.describe import describe
 from backends.state.event_times import fix_removal_times, leader_of, stamped_by
@@ -312,7 +311,7 @@ class Past:
             attributes = event.attributes
             service_id = event.id if event.type == "service" else attributes.get("com.docker.swarm.service.id", "")
             name = event.name if event.type == "service" else attributes.get("com.docker.swarm.service.name", "")
-            if HELPER in attributes or ONE_OFF_LABEL in attributes or name.startswith((NAME_PREFIX, GUARD_PREFIX)):
+            if HELPER in attributes or ONE_OFF_LABEL in attributes or name.startswith(OWN_PREFIXES):
                 self.own.update(filter(None, [service_id]))
                 continue
             if service_id and name:

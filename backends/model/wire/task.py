@@ -10,6 +10,7 @@ from msgspec.structs import astuple
 
 from backends.model import MountSpec, PublishedPort, Resources, Task, TaskAttachment
 from backends.model.guard import GUARD_SERVICE_LABEL
+from backends.model.rehearsal import REHEARSAL_LABEL
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.model.wire import rfc3339
@@ -49,6 +50,7 @@ class _TaskStatusWire(Wire):
 class _OwnLabelsWire(Wire):
     run: str | None = field(default=None, name=RUN_LABEL)
     guarded: str | None = field(default=None, name=GUARD_SERVICE_LABEL)
+    rehearsed: str | None = field(default=None, name=REHEARSAL_LABEL)
 
 
 class _TaskMountWire(Wire):
@@ -137,7 +139,7 @@ def tasks(data: bytes, *, with_own: bool = False) -> list[Task]:
         if spec is not None:
             if spec.ContainerSpec is not None:
                 labels = spec.ContainerSpec.Labels
-                is_own = labels is not None and (labels.run is not None or labels.guarded is not None)
+                is_own = labels is not None and any(value is not None for value in astuple(labels))
                 if is_own and not with_own:
                     continue
                 image, mounts = spec.ContainerSpec.Image, spec.ContainerSpec.Mounts

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Event, Snapshot
-from backends.model.guard import GUARD_PREFIX
-from backends.model.relay import HELPER, INTERNAL_EXECS, NAME_PREFIX
+from backends.model.relay import HELPER, INTERNAL_EXECS, OWN_PREFIXES
 from backends.state.health_checks import effective_check
 from backends.state.secrets import service_id_of
 from backends.util.redaction import redacted_text
@@ -37,7 +36,7 @@ class Noise:
             if event.type == "volume" and action == "create":  # reported for every task, even if the volume exists
                 return any(mount.source == event.id for one in snapshot.services.values() for mount in one.mounts)
             service = values.get("service", event.id)
-            is_own = event.name.startswith((NAME_PREFIX, GUARD_PREFIX)) or service in snapshot.relays_seen
+            is_own = event.name.startswith(OWN_PREFIXES) or service in snapshot.relays_seen
             return (is_own and service not in snapshot.services) or values.get("container") in self._helpers
         if HELPER in values:
             self._helpers[event.id] = None

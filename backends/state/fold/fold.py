@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import Changes, ClockOffset, EngineInfo, Event, EventSource, Key, Kind, Network, Snapshot
-from backends.model.relay import is_relay
+from backends.model.relay import is_own
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import (
     LOCAL_KINDS,
@@ -228,7 +228,7 @@ def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
             return
         # All nodes are asked at once, and another node's newer response lacks this node's endpoints.
         network = replace(old, endpoints=network.endpoints)
-    if is_relay(network.name, network.labels) or (old is None and is_leftover(draft, network)):
+    if is_own(network.name, network.labels) or (old is None and is_leftover(draft, network)):
         return
     if old is not None and network.is_swarm:
         # A node reports only its own endpoints, so keep those of the other nodes.

@@ -1,10 +1,11 @@
 """Keeps the Docker objects that dnet-tui creates for itself separate from the user's objects.
 
-There are three groups of such objects:
+There are four groups of such objects:
 
 - The relay service and its networks, configs and containers. This temporary swarm service lets dnet-tui reach
   nodes without SSH.
 - The guard services and their configs, which keep the volumes of stopped services in use.
+- The services, networks, configs and containers of a rehearsed restore, which are hidden and kept nowhere.
 - The Docker configs in which dnet-tui stores each stack's deploy history (revisions) and deploy lock.
 """
 
@@ -18,7 +19,8 @@ from msgspec.structs import replace
 from backends.model import Config, Event, Key, Kind, Network, RelayService, Service
 from backends.model.guard import GUARD_PREFIX, GuardService, as_guard, is_guard
 from backends.model.own_configs import is_own_config, parse_own_name
-from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_own
+from backends.model.rehearsal import REHEARSAL_PREFIX, is_rehearsal
+from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, OWN_PREFIXES, RUN_LABEL, USER_LABEL, is_own
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import Listing
 
@@ -47,7 +49,7 @@ def set_own_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
         return listing
     items = cast(Sequence[Service | Network | Config], listing.items)
     relays = {item.id: item for item in items if is_own(item.name, item.labels)}
-    kept = relays
+    kept = {id: item for id, item in relays.items() if not is_rehearsal(item.name, item.labels)}
     if kind is Kind.CONFIG:
         kept = {item.id: item for item in items if isinstance(item, Config) and is_own_config(item)}
         relays |= kept
@@ -137,12 +139,15 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
     if event.type == "container":
         if HELPER in attributes and event.action.startswith("exec_"):
             return True  # every command sent through the relay service runs as an exec in a helper container
-        ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith((NAME_PREFIX, GUARD_PREFIX)))
+        ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith(OWN_PREFIXES))
     elif event.type == "image":
         ours = HELPER in attributes or event.id in ids
+    elif event.type == "volume" and event.id.startswith(REHEARSAL_PREFIX):
+        return True
     else:
         overlay = event.scope == "local" and attributes.get("type") == "overlay"
-        return attributes.get("container") in ids or (overlay and _has_own_name(draft, event, NAME_PREFIX))
+        is_own_overlay = overlay and _has_own_name(draft, event, NAME_PREFIX, REHEARSAL_PREFIX)
+        return attributes.get("container") in ids or is_own_overlay
     if ours and (event.id in ids) == (event.action in ("destroy", "delete")):
         draft.set("relay_ids", ids ^ {event.id})
     return ours
@@ -160,7 +165,7 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
         if not number or event.action != "create":
             return None
         return replace(event, type="stack", action="update", id=stack, name=stack, text=f"revision {number} recorded")
-    if _has_own_name(draft, event, GUARD_PREFIX):
+    if _has_own_name(draft, event, GUARD_PREFIX, REHEARSAL_PREFIX):
         return None
     if not _has_own_name(draft, event, NAME_PREFIX):
         return event
@@ -171,10 +176,10 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
     return event if event.text else None
 
 
-def _has_own_name(draft: SnapshotDraft, event: Event, prefix: str) -> bool:
+def _has_own_name(draft: SnapshotDraft, event: Event, *prefixes: str) -> bool:
     """Returns whether an event is about one of dnet-tui's internal services, networks or configs.
 
     These events carry no labels, so the object is recognized by the prefix of its name. Returns ``False`` if
     the object is already known to belong to the user.
     """
-    return event.name.startswith(prefix) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None
+    return event.name.startswith(prefixes) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None
