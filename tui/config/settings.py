@@ -114,7 +114,8 @@ def alarm_settings() -> dict[str, Setting]:
     return {
         "command": Setting(
             values.PROGRAM,
-            "A program and its arguments. It gets the alarm as JSON on stdin, never as arguments, and may run for 10 s.",
+            "A program and its arguments. It gets the alarm as JSON on stdin, never as arguments, "
+            "and may run for 10 s.",
         ),
         "webhook": Setting(
             values.WEBHOOK, f"A {', '.join(titles)} or {last} URL, to which `dnet-tui record` posts. It is a secret."

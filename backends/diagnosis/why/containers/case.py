@@ -136,7 +136,8 @@ def _stand_in(container: Container, inspected: Spec, image: Spec, asker: Case) -
 
 def _as_listed(on_node: list[Container], asker: Case) -> dict[str, _StandIn]:
     """Presents a node's containers by what their list tells. That needs no answer, so it is cached."""
-    by_node, node_id = asker.snapshot.caches[_ListedStandIns], on_node[0].node_id
+    by_node: _ListedStandIns = asker.snapshot.caches[_ListedStandIns]
+    node_id = on_node[0].node_id
     earlier = by_node.get(node_id, {})
 
     def current(container: Container) -> _StandIn:
