@@ -11,6 +11,7 @@ from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
 from backends.change.run.progress import TransferProgress
 from backends.change.run.report import ChangeResult
+from backends.change.transfer.requests import Backup, Restore
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.text.fit import wrapped
@@ -31,7 +32,12 @@ class TransferDialog(Dialog):
         self._compose = dict(prepared.plan.facts).get("Compose", "")
         self.verb = "maintenance" if isinstance(procedure, SurgeState) else "transfer"
         """The ``:`` command that opens it again."""
+        request = prepared.plan.request
+        is_rehearsal = isinstance(request, Restore) and request.options.flag("rehearse")
+        self._verdicts = ("passed", "not passed") if is_rehearsal else ("done", "not completed")
         self._cancel = "Cancel and undo" if prepared.plan.undo.possible else "Cancel"
+        if is_rehearsal or isinstance(request, Backup):
+            self._cancel = "Cancel and clean up"
         self._change: shutdown.RunningChange | None = None
         self._is_paused = False
         self.result: ChangeResult | None = None
@@ -52,7 +58,8 @@ class TransferDialog(Dialog):
         if isinstance(self._procedure, DrainState) and result.hint and (key := self._ui.keymap.key("node.part")):
             result = replace(result, hint=f"To return the node, press {key} on it in Nodes")
         self.result, self.at = result, 0
-        word, self.border_color = ("done", "ok") if result.ok else ("not completed", "err")
+        success, failure = self._verdicts
+        word, self.border_color = (success, "ok") if result.ok else (failure, "err")
         self._status = state("ready" if result.ok else "failed", word)
         self._compose = self._compose if result.text.endswith(self._compose) else ""
         self._ui.hint("")
