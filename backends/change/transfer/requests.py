@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from backends.change.transfer.archive.earlier import EarlierBackup
     from backends.change.transfer.archive.manifest import Manifest
     from backends.change.transfer.archive.tar import ArchiveReader
+    from backends.change.transfer.backup.narrowing import RestoreScope
 
 _WAIT = replace(StackStart.flags["wait-timeout"], help="How long services may take to become healthy; 0 is unlimited")
 
@@ -113,6 +114,8 @@ class Restore(Request):
     manifest: Manifest | None = field(default=None, compare=False, repr=False)
     pipe: ArchiveReader | None = field(default=None, compare=False, repr=False)
     """Standard input, from which the plan has read the manifest."""
+    scope: RestoreScope | None = field(default=None, compare=False, repr=False)
+    """What the plan restores of it."""
 
     @property
     def subjects(self) -> tuple[str, ...]:

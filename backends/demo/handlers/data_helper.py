@@ -7,6 +7,7 @@ import io
 import posixpath
 import struct
 import tarfile
+from pathlib import PurePosixPath
 
 from backends.demo.api import Api, route
 from backends.demo.engine_json import Obj, hex_id
@@ -31,6 +32,8 @@ def create(api: Api, body: Obj) -> HttpResponse:
         if not any(mount["Source"] == source for one in host.containers.values() for mount in one["Mounts"]):
             raise HttpError(400, f'invalid mount config for type "bind": bind source path does not exist: {source}')
         contents(host, source)
+    if step == "retire":
+        values["old"] = body["HostConfig"]["Mounts"][-2]["Source"]
     host.helpers[id := hex_id(marker)] = {**values, "step": step, "marker": marker, "source": source}
     return json_response({"Id": id, "Warnings": []}, 201)
 
@@ -61,13 +64,16 @@ def _run(host: FakeHost, helper: Obj, received: bytes) -> bytes:
     source, staging = helper["source"], helper.get("staging", "")
     phase, staged = host.staged.get(staging, ("", {}))
     files = contents(host, source) if source in host.volumes else host.data.get(source, {})
+    path = helper.get("path", "")
+    chosen = _within(files, path)
     match helper["step"]:
         case "measure":
-            data = "" if helper["child"] else f"{sum(map(len, files.values()))} {len(files)} 0 0 0"
-            return f"{host.free_bytes} 1 0 0 ext2/ext3\n{data}".encode()
+            is_missing = helper["child"] or (path and not chosen)
+            data = "" if is_missing else f"{sum(map(len, chosen.values()))} {len(chosen)} 0 0 0"
+            return f"1 {host.free_bytes} 1 0 0 ext2/ext3\n{data}".encode()
         case "read":
             return _pack(files, helper["prefix"])
-        case "stage" if files and not helper["replace"]:
+        case "stage" if chosen and not helper["replace"]:
             raise ValueError("it already holds data")
         case "stage" if len(received) > host.free_bytes:
             raise ValueError("tar: data: Cannot write: No space left on device")
@@ -79,9 +85,14 @@ def _run(host: FakeHost, helper: Obj, received: bytes) -> bytes:
         case "verify":
             host.staged[staging] = "verified", staged
         case "commit" if phase in ("verified", "swapped"):
-            host.data[source], host.staged[staging] = staged if phase == "verified" else files, ("swapped", {})
+            if phase == "verified":
+                others = {name: data for name, data in files.items() if name not in chosen}
+                host.data[source] = others | _within(staged, path)
+                host.staged[staging] = "swapped", chosen if helper.get("hold") else {}
             if not helper.get("keep"):
                 del host.staged[staging]
+        case "retire":
+            host.data.setdefault(helper["old"], {}).update(staged)
         case "commit" if helper["required"] and not phase:
             raise ValueError("its new copy has been removed")
         case "commit" if phase:
@@ -94,15 +105,22 @@ def _run(host: FakeHost, helper: Obj, received: bytes) -> bytes:
     return b""
 
 
+def _within(files: dict[str, bytes], path: str) -> dict[str, bytes]:
+    return {name: data for name, data in files.items() if not path or f"{name}/".startswith(f"{path}/")}
+
+
 def _pack(files: dict[str, bytes], prefix: str) -> bytes:
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         root = tarfile.TarInfo(prefix)
         root.type, root.mode = tarfile.DIRTYPE, 0o755
         tar.addfile(root)
-        for name, data in sorted(files.items()):
+        folders = {str(parent) for name in files for parent in PurePosixPath(name).parents[:-1]}
+        for name in sorted({*files, *folders}, key=lambda name: name.split("/")):
+            data = files.get(name, b"")
             member = tarfile.TarInfo(f"{prefix}/{name}")
             member.size = len(data)
+            member.type = tarfile.DIRTYPE if name in folders else tarfile.REGTYPE
             tar.addfile(member, io.BytesIO(data))
     return archive.getvalue()
 

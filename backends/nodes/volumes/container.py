@@ -25,7 +25,7 @@ STALL_LIMIT = 45.0
 IDLE_LIMIT = 600
 #: Label on the helpers that write. Its value is the name of their staging directory.
 STAGING_LABEL = f"{HELPER}.staging"
-WRITING_STEPS = ("stage", "verify", "commit", "abort")
+WRITING_STEPS = ("stage", "verify", "commit", "retire", "abort")
 _WRITE_CAPABILITIES = ("CHOWN", "FOWNER", "FSETID", "MKNOD", "SETFCAP")
 _CHUNK = 128 * 1024
 _MAX_MESSAGES = 20

@@ -8,7 +8,7 @@ import dataclasses
 import hashlib
 import posixpath
 import re
-from collections.abc import AsyncGenerator, AsyncIterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from backends.engine.paths import segment
@@ -16,7 +16,7 @@ from backends.model.api import Engine, Json
 from backends.nodes.volumes.checksum import ContentChecksum
 from backends.nodes.volumes.container import WRITING_STEPS, HelperStep, IsFile, StepSession, feed, remove_writers
 from backends.nodes.volumes.measurement import Measurement
-from backends.nodes.volumes.script import MOUNT, STAGING_PREFIX
+from backends.nodes.volumes.script import MOUNT, OLD_MOUNT, SHARED_MOUNT, STAGING_PREFIX
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound
 
 _PREFIX = re.compile(r"\w[\w.@-]*(/(?!\.\.?(/|$))[\w.@-]+)*", re.ASCII)
@@ -32,11 +32,15 @@ class NodeData:
     """The volume named ``source``, or the bind source if that is an absolute path.
 
     ``node`` is the node's name, for messages. ``like`` is the ``definition`` with which ``stage`` creates a missing
-    volume. An ``id`` is any text that identifies one transfer. Methods raise ``BackendError``.
+    volume. An ``id`` is any text that identifies one transfer. With ``path``, only that file or directory is
+    measured and replaced; an archive of a single file is stored under that name. Methods raise ``BackendError``.
     """
 
-    def __init__(self, engine: Engine, source: str, node: str, like: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self, engine: Engine, source: str, node: str, like: Mapping[str, Any] | None = None, path: str = ""
+    ) -> None:
         self._engine, self.node, self._like = engine, node, like or {}
+        self._path = path
         self._is_bind = source.startswith("/")
         self.source = posixpath.normpath(source) if self._is_bind else source
         self._checksums: dict[str, ContentChecksum] = {}
@@ -115,10 +119,52 @@ class NodeData:
             reread = await self._run_staged("reread", id) if checksum.is_mostly_holes else ""
             await self._run_staged("verify", id, sum=checksum.text, reread=reread)
 
-    async def swap(self, id: str) -> None:
-        """Does the work of ``commit``, but leaves the staging directory as proof until that is called."""
+    async def swap(self, id: str, *, hold: bool = False) -> None:
+        """Does the work of ``commit``, but leaves the staging directory as proof until that is called.
+
+        With ``hold``, the replaced data stays in there, for ``retire``.
+        """
         with self._explained("replace"):
-            await self._run_staged("commit", id, required="1", keep="1")
+            await self._run_staged("commit", id, required="1", keep="1", hold="1" * hold)
+
+    async def retire(self, id: str, volume: str) -> None:
+        """Moves the data that ``swap`` has held to an existing local volume, and resumes if interrupted.
+
+        It is renamed if both are on one mount of the node, and else copied.
+        """
+        with self._explained("keep the replaced data of"):
+            staging = self._staging(id)
+            await remove_writers(self._engine, staging)
+            source, child = self.source, ""
+            if self._is_bind and await self._is_staged_in_parent(staging):
+                source, child = posixpath.split(self.source)
+            old = NodeData(self._engine, volume, self.node)
+            mounts: list[Json] = [{**await old._mount(volume), "Target": OLD_MOUNT}]
+            near = source if self._is_bind else await self.host_path()
+            far = await old.host_path()
+            values = {"staging": staging, "child": child}
+            if near:
+                shared = posixpath.commonpath([near, far])
+                # The mounts of other containers lie below, and could not be removed while this one holds them.
+                options = {"NonRecursive": not (await self._engine.info()).rootless}
+                mount: Json = {"Type": "bind", "Source": shared, "Target": SHARED_MOUNT, "BindOptions": dict(options)}
+                paths = {"near": posixpath.relpath(near, shared), "far": posixpath.relpath(far, shared)}
+                with contextlib.suppress(ApiError, MissingData, IsFile):  # the engine may refuse that mount
+                    await self._run("retire", source, [mount, *mounts], **values, **paths)
+                    return
+            with contextlib.suppress(IsFile):  # its staging directory has been removed already
+                await self._run("retire", source, mounts, **values)
+
+    async def host_path(self) -> str:
+        """Returns the directory on the node that has a volume's files; empty if a driver mounts them."""
+        volume: Any = await self._engine.call("GET", f"/volumes/{segment(self.source)}")
+        if volume["Driver"] == "local" and not volume.get("Options"):
+            return str(volume["Mountpoint"])
+        return _bound_directory({"DriverOpts": volume.get("Options")})
+
+    def held_path(self, id: str) -> str:
+        """Returns where ``swap`` holds the replaced data, relative to the data or to its parent."""
+        return f"{self._staging(id)}/old"
 
     async def commit(self, id: str) -> None:
         """Replaces the data with the verified copy, and resumes if interrupted.
@@ -199,13 +245,17 @@ class NodeData:
             return await self._run(name, self.source, staging=staging, **values)
         parent, child = posixpath.split(self.source)
         # A directory that was missing is staged in its parent, and may have been created since.
-        if not await self._run("phase", parent, staging=staging, child=child):
+        if not await self._is_staged_in_parent(staging):
             with contextlib.suppress(MissingData, IsFile):
                 return await self._run(name, self.source, staging=staging, **values)
         return await self._run(name, parent, staging=staging, child=child, **values)
 
-    async def _run(self, name: str, source: str, **values: str) -> str:
-        step, session = await self._start(name, source, **values)
+    async def _is_staged_in_parent(self, staging: str) -> bool:
+        parent, child = posixpath.split(self.source)
+        return bool(await self._run("phase", parent, staging=staging, child=child))
+
+    async def _run(self, name: str, source: str, mounts: Sequence[Json] = (), /, **values: str) -> str:
+        step, session = await self._start(name, source, mounts, **values)
         try:
             if name == "reread":
                 checksum = ContentChecksum()
@@ -226,11 +276,13 @@ class NodeData:
             mount |= {"Type": "volume", "VolumeOptions": options}
         return mount
 
-    async def _start(self, name: str, source: str, **values: str) -> tuple[HelperStep, StepSession]:
+    async def _start(
+        self, name: str, source: str, mounts: Sequence[Json] = (), /, **values: str
+    ) -> tuple[HelperStep, StepSession]:
         mount = await self._mount(source)
-        step = HelperStep(self._engine, name, {"child": "", **values})
+        step = HelperStep(self._engine, name, {"child": "", "path": self._path, **values})
         try:
-            return step, await step.start({"Mounts": [{**mount, "ReadOnly": name not in WRITING_STEPS}]})
+            return step, await step.start({"Mounts": [*mounts, {**mount, "ReadOnly": name not in WRITING_STEPS}]})
         except ApiError as error:
             if "bind source path does not exist" in error.original:
                 raise MissingData("it does not exist") from error
@@ -271,7 +323,7 @@ def _bound_directory(definition: Mapping[str, Any]) -> str:
 
 def _measurement(output: str) -> Measurement:
     disk, _, data = output.partition("\n")
-    blocks, block_size, inodes, free_inodes, file_system = disk.split(maxsplit=4)
+    device, blocks, block_size, inodes, free_inodes, file_system = disk.split(maxsplit=5)
     size, entries, sockets, is_file, has_mounts = map(int, data.split() or "00000")
     return Measurement(
         exists=bool(data),
@@ -283,4 +335,5 @@ def _measurement(output: str) -> Measurement:
         free=int(blocks) * int(block_size),
         free_entries=int(free_inodes) if int(inodes) else None,
         file_system=file_system,
+        device=device,
     )

@@ -29,6 +29,8 @@ class Measurement:
     free_entries: int | None = None
     file_system: str = ""
     """As ``stat -f`` names it, such as ``ext2/ext3`` or ``nfs``."""
+    device: str = ""
+    """The number of its file system on the node; empty if unknown."""
     remap: str = ""
     """``UID.GID`` of a container's root under userns-remap. The stream holds the node's IDs."""
 

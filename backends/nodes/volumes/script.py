@@ -5,8 +5,11 @@ Its arguments are a step, an end marker and an idle limit in seconds, followed b
 - ``prefix``: the name of the data's root in the archive
 - ``staging``: the name of the staging directory
 - ``child``: the data's name, if its parent directory is mounted instead
+- ``path``: the only file or directory that ``measure`` counts and ``commit`` replaces, relative to the data's root
 - ``live``, ``replace``: options of ``read`` and ``stage``
 - ``required``, ``keep``: options of ``commit``, to fail without a staged copy, and to leave the staging directory
+- ``hold``: an option of ``commit``, to leave the replaced data in the staging directory for ``retire``
+- ``near``, ``far``: the paths of the data and of ``OLD_MOUNT`` below ``SHARED_MOUNT``, with which ``retire`` can rename
 - ``fifo``: a FIFO that replaces the stdout of ``read`` or the stdin of ``stage``; a heartbeat says that it is open
 - ``sum``, ``reread``: the checksums of the source's contents and, if the client has computed it, of the copy's
 
@@ -19,6 +22,8 @@ A file in the staging directory is renamed from phase to phase, which needs no f
 
 NAME = "dnet-tui-data"
 MOUNT = "/v/data"
+#: The volume to which ``retire`` moves the replaced data, and a directory of the node that contains it and the data.
+OLD_MOUNT, SHARED_MOUNT = "/o/data", "/shared"
 STAGING_PREFIX = ".dnet-tui-staging-"
 #: Exit status of a step that needs the parent directory, because the data is a single file.
 IS_FILE = 64
@@ -60,13 +65,28 @@ advance() { sync -f "$S"; mv "$S/$1" "$S/$2"; sync "$S"; }
 is_mixed() { for f in $D/$hidden/clearing $D/$hidden/filling; do [ ! -e "$f" ] || return 0; done; return 1; }
 refuse_mixed() { ! is_mixed || fail 'an interrupted change has replaced only a part of it; run dnet-tui recover'; }
 has_mounts() { [ -z "$child" ] && grep -q " $D/" /proc/self/mountinfo; }
+exists() { [ -e "$1" ] || [ -L "$1" ]; }
+# Sets $walked to the first parent of $path that the data lacks, if any. Never follows a symbolic link.
+walk_parents() {
+    walked= rest=$path
+    while [ "${rest#*/}" != "$rest" ]; do
+        walked=${walked:+$walked/}${rest%%/*} rest=${rest#*/}
+        [ ! -L "$D/$walked" ] || fail "$walked is a symbolic link there, which could lead outside the data"
+        [ -e "$D/$walked" ] || return 0
+        [ -d "$D/$walked" ] || fail "$walked is not a directory there"
+    done
+    walked=
+}
+copy_attributes() { exact_tar -cf - --format=posix --no-recursion --no-unquote -C "$1" -- "$2" | unpack -C "$3"; }
 discard() { touch -r $D /tmp/time; rm -rf "$S"; touch -r /tmp/time $D; sync -f $D; }
 
 do_measure() {
-    stat -f --printf '%a %S %c %d %T\n' $D
+    stat --printf '%d ' $D; stat -f --printf '%a %S %c %d %T\n' $D
     [ -z "$child" ] || return 0
     [ -d $D ] || [ -f $D ] || fail 'it is neither a directory nor a regular file'
-    { amid_changes 1 find $D -ignore_readdir_race -path "$D/$hidden" -prune -o -path $D/lost+found -empty -o \
+    walk_parents; root=$D${path:+/$path}
+    exists "$root" || return 0
+    { amid_changes 1 find "$root" -ignore_readdir_race -path "$D/$hidden" -prune -o -path $D/lost+found -empty -o \
         -printf '%y %s %b %n %d\n' || fail; } | awk '
         $1 == "s" { sockets++; next }
         $1 == "f" { used = $3 * 512; size += ($2 < used ? $2 : used) / ($4 ? $4 : 1); if (!$5) file = 1 }
@@ -82,7 +102,8 @@ do_stage() {
     refuse_mixed
     ! has_mounts || fail 'another file system is mounted inside it'
     [ ! -L "$D/$child" ] || fail 'it is a symbolic link'
-    if [ -n "$child" ]; then [ ! -e "$D/$child" ] || found=x; else found=$(content); fi
+    [ -n "$child" ] || walk_parents
+    if [ -n "$child$path" ]; then ! exists "$D/${child:-$path}" || found=x; else found=$(content); fi
     [ -n "$replace" ] || [ -z "$found" ] || fail 'it already holds data'
     rm -rf "$S"; mkdir -m 700 "$S" "$S/new" "$S/old"
     pattern=$(echo "$prefix" | sed 's/\./\\./g')
@@ -92,7 +113,7 @@ do_stage() {
     [ -s /tmp/complete ] || fail 'the stream ended before the end of the archive'
     [ "$(ls -A "$S/new")" = data ] && [ ! -L "$S/new/data" ] || fail "the archive has entries outside $prefix"
     if [ -d "$S/new/data" ]; then [ ! -f "$D/$child" ] || fail 'it is a file, but the archive holds a directory'
-    else [ -n "$child" ] || fail 'it is a directory, but the archive holds a single file'; fi
+    else [ -n "$child$path" ] || fail 'it is a directory, but the archive holds a single file'; fi
     cat /tmp/listing >"$S/listing"; touch "$S/staged"
 }
 do_reread() {
@@ -109,28 +130,65 @@ do_verify() {
     found=$(do_reread | listing tar $mode -b 128 -Bf - --numeric-owner | cksum); check
     [ "${reread:-$found} $(cat /tmp/listing)" = "$sum $(cat "$S/listing")" ] ||
         fail 'the copy differs from the source in contents, names, owners or modes'
-    [ -n "$child" ] || pack -C "$S/new" --no-recursion >"$S/root.tar"
+    if [ -z "$child" ] && [ -d "$S/new/data" ]; then
+        [ -n "$path" ] && [ -n "$(content)" ] || pack -C "$S/new" --no-recursion >"$S/root.tar"
+        pack -C /v --no-recursion >"$S/old-root.tar"
+    fi
     advance staged verified
 }
 do_phase() {
+    if at verified && [ -z "$child" ]; then walk_parents; fi
     for phase in staged verified clearing filling swapped; do if at $phase; then echo $phase; return; fi; done
     [ ! -d "$S" ] || echo partial
 }
+clear_path() {
+    walk_parents
+    exists "$D/$path" || return 0
+    mkdir -p "$S/old/$(dirname -- "$path")"; mv -T "$D/$path" "$S/old/$path"
+}
+# A missing parent appears with its final owner and mode, or not at all.
+fill_path() {
+    if [ -d "$S/new/data" ]; then new=$S/new/data/$path; else new=$S/new/data; fi
+    exists "$new" || return 0
+    while walk_parents; [ -n "$walked" ]; do
+        rm -rf "$S/parent"; mkdir "$S/parent"
+        copy_attributes "$S/new/data" "./$walked" "$S/parent"; mv -T "$S/parent/$walked" "$D/$walked"
+    done
+    mv -T "$new" "$D/$path"
+}
+clear_old() { if [ -n "$path" ]; then clear_path; else move_all $D "$S/old"; fi; }
+fill_new() { if [ -n "$path" ]; then fill_path; else move_all "$S/new/data" $D; fi; }
 do_commit() {
     [ -z "$required" ] || at . || fail 'its new copy has been removed'
     if at verified && [ -n "$child" ]; then
+        if at new/data && [ -n "$hold" ] && [ -f "$D/$child" ]; then mv -T "$D/$child" "$S/old/$child"; fi
         if at new/data; then mv -T "$S/new/data" "$D/$child"; fi
     else
         if at verified; then refuse_mixed; advance verified clearing; fi
-        if at clearing; then move_all $D "$S/old"; advance clearing filling; fi
-        if at filling; then move_all "$S/new/data" $D; advance filling swapped; fi
-        if at swapped; then rm -rf "$S/old" "$S/new"; if at root.tar; then unpack -C /v <"$S/root.tar"; fi; fi
+        if at clearing; then clear_old; advance clearing filling; fi
+        if at filling; then fill_new; advance filling swapped; fi
+        if at swapped && [ -z "$hold" ]; then rm -rf "$S/old"; fi
+        if at swapped; then rm -rf "$S/new"; if at root.tar; then unpack -C /v <"$S/root.tar"; fi; fi
         ! at new || fail 'the copy has not been verified'
     fi
     if at . && [ -z "$keep" ]; then rm -rf "$S/new"; discard; fi
 }
+# Between two mounts, mv would copy and then delete, which cannot be resumed. A hard link fails there instead.
+can_rename() {
+    [ "/shared/$near/$staging" -ef "$S" ] && [ "/shared/$far" -ef /o/data ] || return 1
+    ln -f "/shared/$near/$staging/listing" "/shared/$far/$staging" 2>/dev/null && rm "/o/data/$staging"
+}
+do_retire() {
+    at old || return 0
+    at swapped || { [ -n "$child" ] && ! at new/data; } || fail 'it has not been replaced yet'
+    if can_rename; then move_all "/shared/$near/$staging/old" "/shared/$far"
+    else { exact_tar -cf - --format=posix --sparse -C "$S/old" . || fail; } | unpack -C /o/data; check; fi
+    if at old-root.tar; then unpack -C /o <"$S/old-root.tar"; fi
+    sync -f /o/data; mv "$S/old" "$S/retired"; sync "$S"
+}
 do_abort() {
     if at swapped; then do_commit; fi
+    if [ -n "$path" ]; then ! at clearing && ! at filling || fail 'its replacement can only be finished'; fi
     if at filling; then move_all $D "$S/new/data"; advance filling clearing; fi
     if at clearing; then move_all "$S/old" $D; advance clearing staged; fi
     if at .; then rm -f "$S/staged" "$S/verified"; discard; fi
@@ -166,7 +224,7 @@ fi
 exec 3<&0
 watchdog &
 { (set -e; main) <&3; echo "$marker$?" >&2; printf %s "$marker"; } &
-case $step in stage | commit | abort) wait $! ;; esac
+case $step in stage | commit | retire | abort) wait $! ;; esac
 cat <&3 >/dev/null &
 wait $!
 """

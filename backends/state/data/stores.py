@@ -12,6 +12,7 @@ from backends.model.storage import DISPOSABLE_LABEL, SHARED_LABEL, bound_path, i
 from backends.state.constraints import matching_nodes
 from backends.state.data.marks import marked_at, marked_nodes
 from backends.state.data.mounts import named_mounts, store_name
+from backends.state.data.old_copies import old_copy
 from backends.state.data.uses import SERVICES, VOLUMES, DataUse, uses_of
 from backends.state.relations import relations
 from backends.state.slots import has_finished
@@ -127,6 +128,8 @@ class DataStore(Value, frozen=True, kw_only=True):
     def state_of(self, copy: DataCopy) -> CopyState:
         if copy.in_use:
             return "in use"
+        if old_copy(copy.volume) and not self.services:
+            return "old"
         if any(stray.home == copy.node_id for stray in self.strays):
             return "left behind"
         if self.sharing == "shared" or copy.first == math.inf:

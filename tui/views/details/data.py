@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from backends.model import Service, Snapshot, Volume
+from backends.state.data.old_copies import OldCopy
 from backends.state.data.stores import DataCopy, DataStore, store, stores_of
 from backends.state.grouping import Memo
-from backends.util.wording import listing
+from backends.util.wording import listing, size
 from tui.text.ago import ago
 from tui.text.span import Line, line, muted
 from tui.text.symbols import state, sym
@@ -81,6 +82,10 @@ def copy_state(data: DataStore, copy: DataCopy) -> Line:
 def last_use(copy: DataCopy, now: float) -> str:
     use = copy.last_use
     return "unknown" if use is None else f"{'now' if use.running else ago(use.end, now)} by {use.name}"
+
+
+def origin_text(copy: OldCopy, now: float) -> str:
+    return f"{copy.subject}, replaced by a restore {ago(copy.replaced, now)}; {size(copy.size)}"
 
 
 def storage_text(data: DataStore) -> str:

@@ -6,6 +6,7 @@ import posixpath
 from functools import lru_cache
 
 from backends.model import Config, Image, Key, Secret, Service, Snapshot, Volume
+from backends.state.data.old_copies import old_copy
 from backends.state.relations import relations
 from backends.state.secrets import redacted_in
 from backends.util.quoting import command_line
@@ -15,7 +16,16 @@ from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.container import container_name, container_state_line, host_name
-from tui.views.details.data import copies_block, copies_line, copy_of, copy_state, is_outdated, last_use, storage_text
+from tui.views.details.data import (
+    copies_block,
+    copies_line,
+    copy_of,
+    copy_state,
+    is_outdated,
+    last_use,
+    origin_text,
+    storage_text,
+)
 from tui.views.details.sheet import NONE, Sheet, labelled, one_row, pairs, spaced
 from tui.views.render import Detail, RenderContext
 
@@ -88,6 +98,10 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
         "last used": line(last_use(copy, ctx.now)),
         "storage": line(storage_text(data)),
     }
+    if old := old_copy(copy.volume):
+        facts["copy of"] = line(origin_text(old, ctx.now))
+        facts["restore"] = line(command_line("dnet-tui restore", volume.name))
+        del facts["last used"], facts["storage"]
     for label, value in facts.items():
         sheet.fact(label, value)
     facts["elsewhere"] = copies_line(data, ctx.snapshot, besides=volume.node_id)

@@ -7,7 +7,7 @@ stopped. Until then the restore can be undone. Afterwards it can be finished wit
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import AsyncGenerator, AsyncIterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -24,16 +24,21 @@ from backends.change.stack import history
 from backends.change.stack.revisions import RevisionStatus
 from backends.change.steps import ApiCall, list_objects, segment
 from backends.change.transfer.archive.files import reading
-from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
+from backends.change.transfer.backup.narrowing import RestoreScope
+from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.downtime import check_stopped, hold, start_in_order, stop, wait_for_exit
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.requests import Restore
 from backends.change.transfer.users import DataUsers, Place, ServiceUser
 from backends.model import Snapshot
 from backends.model.spec import Spec, as_object, nested
-from backends.nodes.volumes.data import NodeData
+from backends.nodes.volumes.container import StepFailed
+from backends.nodes.volumes.data import MissingData, NodeData
+from backends.state.data.old_copies import OLD_COPY_GUARD, OldCopy
 from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 
@@ -45,6 +50,10 @@ class RestoreTarget:
     existed: bool
     replaces: bool
     shared: bool
+    subtree: str = ""
+    """The only file or directory that is restored, if not all."""
+    old_copy: OldCopy | None = None
+    """Where the replaced data is kept, unless it is deleted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,11 +69,18 @@ class RestoreState(ProcedureState):
     """The collection and name of each swarm object that may have been created."""
     swapped: int = 0
     """Number of targets that are known to be replaced. The others must still have their staging directory."""
+    is_beside: bool = False
+    """True if it restores under a new name."""
+
+    @property
+    def old_copies(self) -> list[OldCopy]:
+        return [target.old_copy for target in self.targets if target.old_copy]
 
 
-def marked_names(targets: Iterable[RestoreTarget], snapshot: Snapshot) -> dict[str, list[str]]:
+def marked_names(state: RestoreState, snapshot: Snapshot) -> dict[str, list[str]]:
     """Returns the stores that get their one current copy, by node ID."""
-    places = [target.place for target in targets if not target.shared and target.place.node in snapshot.nodes]
+    whole = [target for target in state.targets if not (target.subtree or state.is_beside)]
+    places = [target.place for target in whole if not target.shared and target.place.node in snapshot.nodes]
     places = [place for place in places if sum(other.name == place.name for other in places) == 1]
     return {place.node: [other.name for other in places if other.node == place.node] for place in places}
 
@@ -95,10 +111,18 @@ async def _stage_all(run: ProcedureRun[RestoreState]) -> None:
     request = run.request
     assert isinstance(request, Restore)
     assert request.manifest is not None
-    with contextlib.nullcontext(request.pipe) if request.pipe else reading(request.file) as archive:
-        if not request.pipe and await archive.begin() != request.manifest:
-            raise BackendError(f"{request.file} has changed since this was planned.")
-        await _stage(run, archive, request.manifest)
+    assert request.scope is not None
+    if request.scope.old_copies:
+        staged = await _stage_old_copies(run, request.scope)
+    else:
+        with contextlib.nullcontext(request.pipe) if request.pipe else reading(request.file) as archive:
+            if not request.pipe and await archive.begin() != request.manifest:
+                raise BackendError(f"{request.file} has changed since this was planned.")
+            staged = await _stage_archive(run, archive, request.manifest, request.scope)
+    for target in run.state.targets:
+        run.progress(f"verifying {target.place.name}")
+        await staged[target.path].verify(_transfer(run, target))
+        await _create_old_copy(run, target)
 
 
 async def _create_all(new_ids: dict[str, str], run: ProcedureRun[RestoreState]) -> None:
@@ -152,9 +176,30 @@ async def _replace(number: int, target: RestoreTarget, run: ProcedureRun[Restore
     data = await _data(run, target)
     if number > run.state.swapped:
         await wait_for_exit(run, run.state.users)  # someone may have started one
-        await data.swap(_transfer(run, target))
+        await data.swap(_transfer(run, target), hold=target.old_copy is not None)
         run.try_save(swapped=number)
+    if target.old_copy:
+        if run.resumed:  # someone may have removed it
+            await _create_old_copy(run, target)
+        try:
+            await data.retire(_transfer(run, target), target.old_copy.name)
+        except (StepFailed, MissingData) as error:  # the services must start all the same
+            held_at = data.held_path(_transfer(run, target))
+            run.failures.append(
+                f"{error} Do not use {target.old_copy.name}: what it lacks is in {held_at} at the data."
+            )
+            return
     await data.commit(_transfer(run, target))
+
+
+async def _create_old_copy(run: ProcedureRun[RestoreState], target: RestoreTarget) -> None:
+    """The guard creates the volume, so that no prune can come in between."""
+    if (copy := target.old_copy) is None:
+        return
+    like: Spec = {"Driver": "local", "Labels": copy.labels}
+    for text in await guards.place(run.cluster, OLD_COPY_GUARD, {target.place.node: [copy.name]}, like):
+        run.warn(text)
+    await run.send(ApiCall("POST", "/volumes/create", {**like, "Name": copy.name}), node=target.place.node)
 
 
 async def _report_interference(run: ProcedureRun[RestoreState]) -> None:
@@ -166,48 +211,91 @@ async def _report_interference(run: ProcedureRun[RestoreState]) -> None:
 
 
 async def _mark_copies(run: ProcedureRun[RestoreState]) -> None:
-    for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():
+    for node, names in marked_names(run.state, run.cluster.snapshot).items():
         await mark_current(run, node, names)
 
 
 async def _start_restored(run: ProcedureRun[RestoreState]) -> str:
-    await start_in_order(run, run.state.users, run.state.depends_on, "The data is restored.")
-    return f"{run.state.name} restored"
+    kept = _kept(run.state.old_copies)
+    await start_in_order(run, run.state.users, run.state.depends_on, f"The data is restored{kept}.")
+    return f"{run.state.name} restored{kept}"
+
+
+def _kept(copies: Sequence[OldCopy]) -> str:
+    if not copies:
+        return ""
+    names = listing(sorted({copy.name for copy in copies}))
+    back = command_line("dnet-tui restore", copies[0].group)
+    return f". The replaced data is kept in {names}; to bring it back, run {back}"
 
 
 async def _data(run: ProcedureRun[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:
-    node = target.place.node
-    return NodeData(await run.cluster.engine_at(node), target.place.name, run.cluster.snapshot.node_name(node), like)
+    engine = await run.cluster.engine_at(target.place.node)
+    return NodeData(engine, target.place.name, run.cluster.snapshot.node_name(target.place.node), like, target.subtree)
 
 
 def _transfer(run: ProcedureRun[RestoreState], target: RestoreTarget) -> str:
-    return f"{run.id} {target.path}"
+    """A release that knows no subtrees must not find a staged one, which it would take for all the data."""
+    return f"{run.id} {target.path} {target.subtree}" if target.subtree else f"{run.id} {target.path}"
 
 
 async def _phases(run: ProcedureRun[RestoreState]) -> set[str]:
     return {await (await _data(run, target)).phase(_transfer(run, target)) for target in run.state.targets}
 
 
-async def _stage(run: ProcedureRun[RestoreState], archive: ArchiveReader, manifest: Manifest) -> None:
+async def _stage_archive(
+    run: ProcedureRun[RestoreState], archive: ArchiveReader, manifest: Manifest, scope: RestoreScope
+) -> dict[str, NodeData]:
+    wanted = {part.path: part for part in scope.manifest.parts}
     targets = {target.path: target for target in run.state.targets}
-    staged: dict[str, NodeData] = {}
+    staged = {}
     for part in manifest.parts:
+        chunks: AsyncIterable[bytes] = archive.part(part.path)
         if (target := targets.get(part.path)) is None:
-            async for _ in archive.part(part.path):
+            async for _ in _metered(run, chunks, part, f"skipping {part.name}"):
                 pass
             continue
-        data = staged[target.path] = await _data(run, target, part.definition)
-        if target.place.kind == "volume":
-            await run.guard({target.place.node: [target.place.name]}, part.definition)
-        label = f"copying {data.source} to {data.node}"
-        chunks = run.metered(archive.part(part.path), label, part.measurement.stream_bytes)
-        await data.stage(_transfer(run, target), chunks, prefix=part.path, replace=target.replaces)
-        for text in data.warnings:
-            run.warn(f"{data.source}: {text}")
+        chunks = _metered(run, chunks, part, _copying(run, target))
+        if target.subtree and not part.is_file:
+            chunks = SubtreeFilter(part.path, scope.subtrees[part.path], part.name).filtered(chunks)
+        staged[part.path] = await _stage(run, target, chunks, wanted[part.path].definition)
     await archive.end()
-    for target in targets.values():
-        run.progress(f"verifying {target.place.name}")
-        await staged[target.path].verify(_transfer(run, target))
+    return staged
+
+
+async def _stage_old_copies(run: ProcedureRun[RestoreState], scope: RestoreScope) -> dict[str, NodeData]:
+    parts = {part.path: part for part in scope.manifest.parts}
+    staged = {}
+    for target in run.state.targets:
+        part = parts[target.path]
+        node, name = scope.old_copies[part.path]
+        source = NodeData(await run.cluster.engine_at(node), name, run.cluster.snapshot.node_name(node))
+        async with contextlib.aclosing(source.read(prefix=part.path)) as stream:
+            chunks = _metered(run, stream, part, _copying(run, target))
+            if target.subtree and not part.is_file:
+                chunks = SubtreeFilter(part.path, scope.subtrees[part.path], name).filtered(chunks)
+            staged[part.path] = await _stage(run, target, chunks, part.definition)
+    return staged
+
+
+def _copying(run: ProcedureRun[RestoreState], target: RestoreTarget) -> str:
+    return f"copying {target.place.name} to {run.cluster.snapshot.node_name(target.place.node)}"
+
+
+def _metered(run: ProcedureRun, chunks: AsyncIterable[bytes], part: BackupPart, label: str) -> AsyncGenerator[bytes]:
+    return run.metered(chunks, label, part.measurement.stream_bytes)
+
+
+async def _stage(
+    run: ProcedureRun[RestoreState], target: RestoreTarget, chunks: AsyncIterable[bytes], like: Spec
+) -> NodeData:
+    data = await _data(run, target, like)
+    if target.place.kind == "volume":
+        await run.guard({target.place.node: [target.place.name]}, like)
+    await data.stage(_transfer(run, target), chunks, prefix=target.path, replace=target.replaces)
+    for text in data.warnings:
+        run.warn(f"{data.source}: {text}")
+    return data
 
 
 def _holder(run: ProcedureRun[RestoreState]) -> str:
@@ -267,6 +355,10 @@ async def _remove_staged(run: ProcedureRun[RestoreState]) -> None:
                 await guards.release(run.cluster, run.id, [target.place.node], only=target.place.name)
             data = await _data(run, target)
             await data.abort(_transfer(run, target), remove=not target.existed)
+            if target.old_copy:  # it is still empty
+                await guards.release(run.cluster, OLD_COPY_GUARD, [target.place.node], only=target.old_copy.name)
+                removal = ApiCall("DELETE", f"/volumes/{segment(target.old_copy.name)}", missing_ok=True)
+                await run.send(removal, node=target.place.node)
         except BackendError as error:
             problems.append(str(error))
     if problems:

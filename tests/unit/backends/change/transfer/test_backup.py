@@ -203,7 +203,7 @@ async def test_a_restore_warns_of_0_replicas_and_needs_room_for_all_parts(swarm,
 
 async def test_the_progress_of_a_restore_offers_no_undo_that_its_plan_denies(swarm, file):
     await run(swarm, f"backup --live db {file}")
-    prepared = await swarm.prepare(f"dnet-tui restore {file}")
+    prepared = await swarm.prepare(f"dnet-tui restore --no-old-copy {file}")
     assert (prepared.plan.undo.possible, TransferDialog(None, prepared).buttons()[-1].label) == (False, "Cancel")
 
 
@@ -212,10 +212,10 @@ async def test_a_kill_as_the_commit_begins_does_not_count_as_restored(swarm, fil
     await two_changed_volumes(swarm, file)
     swap, calls = NodeData.swap, []
 
-    async def swap_once(data, id):
+    async def swap_once(data, id, **options):
         if calls:
             raise Killed
-        calls.append(await swap(data, id))
+        calls.append(await swap(data, id, **options))
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(NodeData, "swap", swap_once)

@@ -192,7 +192,7 @@ async def test_a_restore_that_starts_a_stopped_stack_removes_its_guards(swarm, t
     await run(swarm, f"backup post {tmp_path}/post.tar")
     await run(swarm, "stop post")
 
-    await run(swarm, f"restore {tmp_path}/post.tar")
+    await run(swarm, f"restore --no-old-copy {tmp_path}/post.tar")
 
     assert guarded(swarm) == []
 
