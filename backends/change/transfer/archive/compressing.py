@@ -115,7 +115,7 @@ class PlainStream:
             try:
                 output = member.decompress(data, limit)
             except error_type as error:
-                raise BadStream(str(error).rpartition(": ")[2]) from error
+                raise BadStream(error) from error
             if member.eof:
                 self._input = member.unused_data
                 self._member = None
