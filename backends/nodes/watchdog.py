@@ -87,7 +87,8 @@ class Watchdog:
 
     async def ask(self, request: str) -> str:
         """Returns the output of ``on_REQUEST``. Raises ``RequestFailed`` if that fails."""
-        await self._session.write(request.encode())
+        with contextlib.suppress(BackendError, OSError):  # the lack of a reply says it better
+            await self._session.write(request.encode())
         return await self._reply()
 
     async def close(self) -> None:

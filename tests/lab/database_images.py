@@ -1,10 +1,11 @@
-"""PostgreSQL and MariaDB that write to themselves, and report each start, exit and acknowledged row.
+"""PostgreSQL, MariaDB and SQLite that write to themselves, and report each start, exit and acknowledged row.
 
 Made of this machine's own packages (``packages.sh``). They are not among the seed images, which more labs load. A
 server starts within a second, because an empty ``/data`` is filled from a tiny directory in the image.
 
-The variable ``TASK`` names the server, and ``WITNESS`` is a folder for its reports. With the argument ``dump``, a
-container prints the rows in ``/data`` instead.
+The variable ``TASK`` names the server, and ``WITNESS`` is a folder for its reports. ``PACE`` is the seconds between
+its rows. With the argument ``dump``, a
+container checks the integrity of ``/data`` and prints its rows instead.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from pathlib import Path
 from tests.lab import seed_images
 from tests.lab.images import Image, Layer, cached, full_layer, which
 
-IMAGES = {"postgres": "lab/postgres:1", "mariadb": "lab/mariadb:1"}
+IMAGES = {"postgres": "lab/postgres:1", "mariadb": "lab/mariadb:1", "sqlite": "lab/sqlite:1"}
 
 #: PostgreSQL refuses to run as root.
 _NOBODY = 65534
@@ -33,6 +34,7 @@ if [ "$1" = dump ]; then
     kill -0 $server && [ $SECONDS -lt 40 ] || { cat /tmp/error >&2; exit 1; }
     sleep 0.1
   done
+  check >&2
   exit
 fi
 exec 9</data
@@ -44,7 +46,7 @@ inserts() {
   exec 8<> <(:)
   for ((n = 1; ; n++)); do
     echo "INSERT INTO orders VALUES ('$TASK-$1-$n') RETURNING id;" || return
-    read -t 0.2 -u 8
+    read -t ${PACE:-0.2} -u 8
   done
 }
 serve & server=$!
@@ -62,6 +64,7 @@ serve() {{
     -c autovacuum=off -c jit=off -c max_logical_replication_workers=0 -c min_wal_size=2MB
 }}
 client() {{ $BIN/psql -qAtX -v ON_ERROR_STOP=1 -h /tmp -U postgres; }}
+check() {{ $BIN/pg_amcheck -h /tmp -U postgres --install-missing --heapallindexed --parent-check postgres; }}
 """
 _MARIADB_OPTIONS = (
     "--no-defaults --user=root --skip-log-bin --skip-grant-tables --innodb-log-file-size=4M --innodb-doublewrite=0"
@@ -76,12 +79,24 @@ serve() {{
   exec mariadbd {_MARIADB_OPTIONS} --datadir=/data --lc-messages-dir=/usr/share/mysql --socket=/run/mysqld/mysqld.sock
 }}
 client() {{ mariadb --unbuffered --skip-reconnect -N shop; }}
+check() {{ echo 'CHECK TABLE orders EXTENDED;' | client | grep -x 'shop.orders.check.status.OK'; }}
+"""
+#: SQLite would print the row of ``RETURNING`` before it commits.
+_SQLITE = """\
+MARKER=shop.db OWNER=0 STOP=TERM
+serve() { exec sleep 1d; }
+client() {
+  while read -r line; do
+    echo "${line/ RETURNING id;/; SELECT id FROM orders WHERE rowid = last_insert_rowid();}"
+  done | sqlite3 -bail /data/shop.db
+}
+check() { echo 'PRAGMA integrity_check;' | client | grep -x ok; }
 """
 
 
 def archive() -> Path:
-    """The archive of both images, made now if it is not in the cache. Raises ``FileNotFoundError``."""
-    programs = [Path(which(program)) for program in ("busybox", "bash", "mariadbd", "mariadb")]
+    """The archive of all images, made now if it is not in the cache. Raises ``FileNotFoundError``."""
+    programs = [Path(which(program)) for program in ("busybox", "bash", "mariadbd", "mariadb", "sqlite3")]
     sources = [Path(__file__), Path(seed_images.__file__), _postgres_folder() / "postgres", *programs]
     return cached("databases", sources, _images)
 
@@ -95,6 +110,7 @@ def _images() -> Sequence[Image]:
     return [
         Image(IMAGES["postgres"], [base, _postgres()], config, (f"BIN={_postgres_folder()}",)),
         Image(IMAGES["mariadb"], [base, _mariadb()], config),
+        Image(IMAGES["sqlite"], [base, _sqlite()], config),
     ]
 
 
@@ -108,8 +124,11 @@ def _postgres_folder() -> Path:
 def _postgres() -> Layer:
     programs = _postgres_folder()
     layer = Layer(folders={str(programs.with_name("lib")).lstrip("/"): 0o755})
-    for program in ("postgres", "psql"):
+    for program in ("postgres", "psql", "pg_amcheck"):
         seed_images.with_libraries(layer, programs / program)
+    layer.copy(programs.with_name("lib") / "amcheck.so")
+    for path in Path(f"/usr/share/postgresql/{programs.parent.name}/extension").glob("amcheck*"):
+        layer.copy(path)
     layer.copy(f"/usr/share/postgresql/{programs.parent.name}/timezonesets/Default")
     layer.files["etc/passwd"] = (0o644, f"root:x:0:0::/root:\npostgres:x:{_NOBODY}:{_NOBODY}::/:\n".encode())
     layer.files["main"] = (0o644, (_POSTGRES + _MAIN).encode())
@@ -119,6 +138,7 @@ def _postgres() -> Layer:
         _run(initdb, user=_NOBODY)
         # The defaults need no time zone files.
         Path(folder, "postgresql.conf").write_text("")
+        Path(folder, "pg_hba.conf").write_text("local all all trust\nhost all all all trust\n")
         statements = [
             _TABLE,
             "UPDATE pg_database SET datistemplate = false",
@@ -137,6 +157,16 @@ def _mariadb() -> Layer:
     with tempfile.TemporaryDirectory() as folder:
         bootstrap = [which("mariadbd"), *_MARIADB_OPTIONS.split(), f"--datadir={folder}", "--bootstrap"]
         _run(bootstrap, ["CREATE DATABASE shop;", "USE shop;", f"{_TABLE};"])
+        _add_template(layer, Path(folder))
+    return layer
+
+
+def _sqlite() -> Layer:
+    layer = Layer()
+    seed_images.with_libraries(layer, which("sqlite3"), "usr/bin/sqlite3")
+    layer.files["main"] = (0o644, (_SQLITE + _MAIN).encode())
+    with tempfile.TemporaryDirectory() as folder:
+        _run([which("sqlite3"), f"{folder}/shop.db"], ["PRAGMA journal_mode=WAL;", f"{_TABLE};"])
         _add_template(layer, Path(folder))
     return layer
 

@@ -19,8 +19,8 @@ wanted() {
     printf '%s\n' debian-archive-keyring libdevmapper1.02.1
     # For images of a web application and a database (seed_images.py); none of these starts a service.
     printf '%s\n' mariadb-server-core mariadb-client-core php-cli php-mysql
-    # For the interference test's second database (database_images.py).
-    printf '%s\n' postgresql
+    # For the other databases of the interference test and of paused backups (database_images.py).
+    printf '%s\n' postgresql sqlite3
     # For make dist.
     printf '%s\n' binutils
     # For a rootless engine.

@@ -6,7 +6,7 @@ import contextlib
 import os
 import re
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from backends.change.cli.environment import CommandEnvironment
@@ -42,7 +42,7 @@ def target_of(request: Backup, env: CommandEnvironment) -> tuple[str, str]:
     if request.value("keep") == 0:
         raise refuse("--keep 0 would remove the new backup too", "keep", "use 1 or more, or omit it to keep all")
     if target != PIPE and os.path.isdir(target):
-        return target, next(path for path in _new_paths(request, target) if not os.path.lexists(path))
+        return target, _new_path(request, target)
     for flag in ("keep", "compress"):
         if request.options.text(flag):
             hint = f"name an existing directory, or omit --{flag}"
@@ -56,12 +56,13 @@ def _stem(name: str) -> str:
     return re.sub(r"^\W|[^\w.@-]", "_", name.lstrip("/"), flags=re.ASCII)[:200]
 
 
-def _new_paths(request: Backup, directory: str) -> Iterator[str]:
-    """Yields the path for this second, and then those for the next ones."""
-    suffix = _SUFFIXES[request.options.text("compress")]
+def _new_path(request: Backup, directory: str) -> str:
+    """Takes the first second from now on that has no backup yet."""
     moment = time.time()
     while True:
-        yield os.path.join(directory, f"{_stem(request.name)}-{time.strftime(_TIME, time.gmtime(moment))}{suffix}")
+        base = os.path.join(directory, f"{_stem(request.name)}-{time.strftime(_TIME, time.gmtime(moment))}")
+        if not any(os.path.lexists(base + suffix) for suffix in _SUFFIXES.values()):
+            return base + _SUFFIXES[request.options.text("compress")]
         moment += 1
 
 

@@ -236,7 +236,7 @@ async def test_a_deploy_is_not_rolled_back_unless_swarm_would_have(swarm, action
         spec["Mode"]["Replicated"]["Replicas"] = 1
 
     await swarm.create_db()
-    swarm.when("reading", lambda: (swarm.world.failing.append(("nginx", 1, "broken")), swarm.edit("db", release)))
+    swarm.when("copying", lambda: (swarm.world.failing.append(("nginx", 1, "broken")), swarm.edit("db", release)))
     assert not (await swarm.run(f"backup db {swarm.folder}/db.tar")).ok
     assert swarm.spec()["Labels"].get("release") == "2"
 
@@ -264,14 +264,14 @@ async def test_both_copies_are_guarded_until_a_move_has_ended(swarm, line):
 async def test_the_volumes_that_are_not_copied_are_guarded_too(swarm):
     swarm.write(OLD, name="log")
     await swarm.create_db("--mount src=log,dst=/log")
-    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "reading")
+    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "copying")
     assert guarded(swarm) == [(HOME, "log"), (HOME, "tables")]
 
 
 async def test_the_volume_of_a_stopped_container_is_guarded(swarm):
     swarm.write(OLD)
     swarm.container("tool")
-    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "reading")
+    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "copying")
     assert guarded(swarm) == [(HOME, "tables")]
 
 

@@ -67,7 +67,7 @@ async def test_a_first_backup_does_not_take_the_new_copy_of_a_displaced_service(
 
 async def test_a_writer_that_starts_during_the_copy_leaves_no_backup(swarm, file):
     await swarm.create_db()
-    swarm.when("reading tables", lambda: swarm.container("late"))
+    swarm.when("copying the data", lambda: swarm.container("late"))
     assert "late" in (await swarm.run(f"backup db {file}")).text
     assert (file.exists(), swarm.nodes()) == (False, [HOME])
 

@@ -11,6 +11,7 @@ from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.backup import saving
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model.spec import replicas
+from backends.nodes.volumes.copier import Copier
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import run
@@ -48,10 +49,13 @@ async def test_a_service_that_starts_elsewhere_is_returned_at_once(swarm, tmp_pa
     async def interfere(*_, **__):
         await deploy(swarm, file)
         await asyncio.Event().wait()
-        yield b""
+
+    async def read(*_, **__):
+        yield await interfere()
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(NodeData, "read", interfere)
+        patch.setattr(NodeData, "read", read)
+        patch.setattr(Copier, "copy", interfere)
         result = await swarm.move(f"dnet-tui {command.format(tmp_path)}")
 
     # THEN the command fails and says what is where, and the service has its data and the new variable

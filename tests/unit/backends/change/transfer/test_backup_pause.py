@@ -1,0 +1,298 @@
+"""A backup copies on the node first, and with ``--pause`` restarts nothing."""
+
+from __future__ import annotations
+
+import copy
+import tarfile
+
+import pytest
+
+from backends.change.effects import RiskLevel
+from backends.change.transfer.backup import label_commands
+from backends.change.transfer.backup.label_commands import LABEL
+from backends.demo import container_ops
+from backends.demo.handlers.copier import CopierProgram
+from backends.nodes.volumes.copier import CopySpace
+from backends.nodes.volumes.measurement import Measurement
+from backends.util.errors import Unreachable
+from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, cancel
+
+swarm = small_swarm.swarm
+
+
+@pytest.fixture
+def file(tmp_path):
+    return tmp_path / "db.tar"
+
+
+def paused(swarm):
+    containers = (each for host in swarm.world.hosts.values() for each in host.containers.values())
+    return sorted(each["Name"][1:].partition(".")[0] for each in containers if each["State"]["Paused"])
+
+
+def set_paused(swarm, name, *, on):
+    for task in swarm.tasks(name):
+        container_ops.pause(swarm.world, *swarm.world.container_of(task), on=on)
+
+
+def saved(file, volume="tables"):
+    with tarfile.open(file) as tar:
+        return {"table": tar.extractfile(f"volumes/{volume}/table").read()}
+
+
+def on_request(monkeypatch, request, action):
+    """Calls ``action`` with the copier's program, before that answers a request."""
+
+    def answer(program, asked, answer=CopierProgram.answer):
+        if asked == request:
+            action(program)
+        return answer(program, asked)
+
+    monkeypatch.setattr(CopierProgram, "answer", answer)
+
+
+def fail(_):
+    raise ValueError("cp: No space left on device")
+
+
+def cut_off(swarm, monkeypatch, name):
+    async def engine_at(node_id, engine_at=swarm.cluster.engine_at):
+        if node_id == swarm.world.find("node", name)["ID"]:
+            raise Unreachable(f"{name} refuses SSH")
+        return await engine_at(node_id)
+
+    monkeypatch.setattr(swarm.cluster, "engine_at", engine_at)
+
+
+async def two_nodes(swarm, flags=""):
+    stack = "--label com.docker.stack.namespace=shop"
+    await swarm.create_db(stack)
+    swarm.write(OLD, OTHER, "log")
+    await swarm.create("app", f"{stack} --mount src=log,dst=/log {flags}", on=OTHER)
+
+
+async def test_the_writers_are_paused_only_for_the_copy_on_the_node(swarm, file, monkeypatch):
+    # GIVEN a writer and a reader
+    await swarm.create_db()
+    swarm.container("reader", writes=False)
+    before = copy.deepcopy((swarm.world.find("service", "db"), swarm.tasks()))
+    seen = []
+    on_request(monkeypatch, "C", lambda _: seen.append(paused(swarm)))
+    swarm.when("reading", lambda: (seen.append(paused(swarm)), swarm.write(NEW)))
+    # WHEN it is backed up, and writes again during the transfer
+    prepared = await swarm.plan(f"backup --pause db {file}")
+    assert prepared.plan.risk_level is RiskLevel.STOPS
+    assert "Pauses db for about 1 s" in " ".join(prepared.plan.lines)
+    result = await swarm.do(prepared)
+    # THEN the backup has the data of the pause, and the service was not touched
+    assert (seen, saved(file)) == ([["db"], []], OLD)
+    assert "db paused for" in result.text
+    assert (swarm.world.find("service", "db"), swarm.tasks()) == before
+    assert not swarm.world.hosts[HOME].helpers
+
+
+async def test_no_node_copies_before_all_have_paused(swarm, file, monkeypatch):
+    await two_nodes(swarm)
+    steps = []
+    on_request(monkeypatch, "p", lambda _: steps.append("pause"))
+    on_request(monkeypatch, "F", lambda _: steps.append("copy"))
+    await swarm.do(f"backup --pause shop {file}")
+    assert steps == ["pause", "pause", "copy", "copy"]
+
+
+async def test_without_room_only_that_node_waits_for_the_transfer(swarm, file):
+    await two_nodes(swarm)
+    swarm.world.hosts[HOME].free_bytes = 100 << 20
+    seen = {}
+    for volume in ("tables", "log"):
+        swarm.when(f"reading {volume}", lambda volume=volume: seen.update({volume: paused(swarm)}))
+    prepared = await swarm.plan(f"backup --pause shop {file}")
+    assert f"{HOME} has no room for a copy" in " ".join(prepared.plan.cautions)
+    await swarm.do(prepared)
+    assert [*seen.items()] == [("tables", ["db"]), ("log", [])]
+
+
+async def test_the_writers_of_shared_storage_wait_for_the_node_that_reads_it(swarm, file):
+    for node in (HOME, OTHER):
+        swarm.write(OLD, node, "files", options=NFS)
+        swarm.world.hosts[node].free_bytes = 0
+        await swarm.create(f"on-{node}", f"{SHARED} --label com.docker.stack.namespace=shop", on=node)
+    await two_nodes(swarm)
+    swarm.world.hosts[OTHER].free_bytes = swarm.world.hosts[HOME].free_bytes = 0
+    seen = []
+    swarm.when("reading files", lambda: seen.extend(paused(swarm)))
+    await swarm.do(f"backup --pause on-{HOME} {file}")
+    assert (seen, paused(swarm)) == ([f"on-{HOME}", f"on-{OTHER}"], [])
+
+
+async def test_a_pause_is_never_longer_than_planned_for_lack_of_room(swarm, file):
+    await swarm.create_db()
+    prepared = await swarm.plan(f"backup --pause db {file}")
+    swarm.world.hosts[HOME].free_bytes = 0
+    assert "although it had when this was planned" in (await swarm.run(prepared)).text
+    assert not any(step.startswith("pausing") for step in swarm.steps)
+
+
+@pytest.mark.parametrize(
+    ("disturb", "message"),
+    [
+        (lambda swarm: set_paused(swarm, "db", on=False), "stayed paused"),
+        (lambda swarm: [set_paused(swarm, "db", on=on) for on in (False, True)], "may have written"),
+        (lambda swarm: swarm.write(NEW), "something else wrote"),
+        (lambda swarm: container_ops.start(swarm.world, swarm.world.hosts[HOME], swarm.late), "late may have written"),
+        (lambda swarm: swarm.world.hosts[HOME].helpers.clear(), "helper container has ended"),
+        (fail, "No space left"),
+    ],
+    ids=["unpaused", "unpaused briefly", "host process", "new writer", "helper killed", "copy failed"],
+)
+async def test_a_copy_that_was_not_wholly_made_while_paused_is_a_failure(swarm, file, monkeypatch, disturb, message):
+    await swarm.create_db()
+    swarm.late = swarm.container("late", state="created")
+    on_request(monkeypatch, "C", lambda _: disturb(swarm))
+    result = await swarm.run(f"backup --pause db {file}")
+    assert (result.ok, message in result.text) == (False, True), result.text
+    assert (file.exists(), paused(swarm), swarm.records()) == (False, [], [])
+
+
+async def test_a_copy_that_vanishes_during_the_transfer_is_a_failure(swarm, file):
+    await swarm.create_db()
+    swarm.when("reading", lambda: monkey.setattr(CopierProgram, "answer", lambda *_: fail(None)))
+    with pytest.MonkeyPatch.context() as monkey:
+        assert "Cannot keep the copy" in (await swarm.run(f"backup --pause db {file}")).text
+    assert not file.exists()
+
+
+async def test_only_what_the_plan_names_is_paused(swarm, file):
+    await swarm.create_db()
+    prepared = await swarm.plan(f"backup --pause db {file}")
+    swarm.container("late")
+    assert "late has begun to use the data" in (await swarm.run(prepared)).text
+
+
+async def test_a_container_that_the_user_has_paused_stays_so(swarm, file):
+    await swarm.create_db()
+    swarm.container("tool")
+    set_paused(swarm, "db", on=True)
+    await swarm.do(f"backup --pause db {file}")
+    assert paused(swarm) == ["db"]
+
+
+async def test_a_cancellation_unpauses(swarm, file, monkeypatch):
+    await swarm.create_db()
+    on_request(monkeypatch, "F", lambda _: cancel())
+    assert "Nothing stays paused" in (await swarm.run(f"backup --pause db {file}")).text
+    assert (file.exists(), paused(swarm)) == (False, [])
+
+
+async def test_recover_unpauses_if_the_helper_was_killed_too(swarm, file, monkeypatch):
+    await swarm.create_db()
+    monkeypatch.setattr(CopierProgram, "end", lambda _: None)
+    await swarm.kill(f"backup --pause db {file}", "copying the data")
+    assert paused(swarm) == ["db"]
+    assert (await swarm.recover(undo=True)).ok
+    assert paused(swarm) == []
+
+
+async def test_a_node_that_cannot_pause_is_refused_in_the_plan(swarm, file, monkeypatch):
+    await swarm.create_db()
+    on_request(monkeypatch, "start", fail)
+    assert "Cannot start the helper container" in await swarm.refusal(f"backup --pause db {file}")
+    assert "exclude each other" in await swarm.refusal(f"backup --pause --live db {file}")
+    await swarm.do(f"backup db {file}")
+
+
+async def test_stopped_services_run_again_before_the_transfer(swarm, file):
+    await swarm.create_db()
+    seen = []
+    swarm.when("reading", lambda: (seen.append(swarm.nodes()), swarm.write(NEW)))
+    await swarm.do(f"backup db {file}")
+    assert (seen, saved(file)) == ([[HOME]], OLD)
+
+
+async def test_stopped_services_wait_for_the_transfer_if_the_copy_fails(swarm, file, monkeypatch):
+    await swarm.create_db()
+    on_request(monkeypatch, "C", fail)
+    seen = []
+    swarm.when("reading", lambda: seen.append(swarm.replicas()))
+    result = await swarm.do(f"backup db {file}")
+    assert (seen, saved(file)) == ([0], OLD)
+    assert "stayed stopped for the whole transfer" in " ".join(result.outcome.warnings)
+
+
+async def test_a_failed_transfer_does_not_start_what_the_user_has_stopped_since(swarm, file):
+    swarm.write(OLD)
+    tool = swarm.container("tool")
+    swarm.when("reading", lambda: (container_ops.die(swarm.world, swarm.world.hosts[HOME], tool, 0), cancel()))
+    assert not (await swarm.run(f"backup tables {file}")).ok
+    assert not tool["State"]["Running"]
+
+
+def test_a_copy_leaves_room_for_the_services():
+    data = [Measurement(exists=True, bytes=10 << 30, entries=100)]
+    assert not CopySpace(11 << 30, None, (False,)).fits(data)
+    assert CopySpace(12 << 30, None, (False,)).fits(data)
+    assert not CopySpace(12 << 30, 100, (False,)).fits(data)
+    assert CopySpace(2 << 30, None, (True,)).fits(data)
+    assert CopySpace(2 << 30, None, (True,)).seconds(data) < 2
+
+
+@pytest.mark.parametrize("method", ["--pause", "--live", ""])
+@pytest.mark.parametrize("flag", ["--label", "--container-label"])
+async def test_a_failing_command_fails_the_backup_before_anything_stops(swarm, file, method, flag):
+    await swarm.create_db(f"--env DB_PASSWORD=hunter2-x9 {flag} '{LABEL}=cat /hunter2-x9'")
+    prepared = await swarm.plan(f"backup {method} db {file}")
+    assert ("first runs", "in db: cat /***") in prepared.plan.facts
+    result = await swarm.run(prepared)
+    assert "exited with 1: cat:" in result.text
+    assert "hunter2" not in result.text
+    assert (file.exists(), [step for step in swarm.steps if step.startswith(("pausing", "stopping"))]) == (False, [])
+
+
+async def test_what_a_command_writes_is_in_the_backup(swarm, file, monkeypatch):
+    async def execute(*_):
+        swarm.write(NEW)
+        return 0, ""
+
+    await swarm.create_db(f"--label {LABEL}=save")
+    monkeypatch.setattr(label_commands, "_execute", execute)
+    await swarm.do(f"backup --pause db {file}")
+    assert saved(file) == NEW
+    assert (await swarm.plan(f"restore {file}")).compiled.request.manifest.parts[0].size == len(NEW["table"])
+
+
+async def test_a_command_that_the_plan_did_not_show_is_not_run(swarm, file):
+    await swarm.create_db(f"--label {LABEL}=true")
+    prepared = await swarm.plan(f"backup --pause db {file}")
+    await swarm.do(f"docker service update --label-add {LABEL}=false db")
+    await swarm.plan(f"backup --pause db {file}")  # which waits for the snapshot
+    assert "has changed, since this was planned" in (await swarm.run(prepared)).text
+
+
+async def test_the_plan_warns_of_a_command_that_cannot_run(swarm, file):
+    await swarm.create_db(f"--label {LABEL}=true")
+    swarm.scale("db", 0)
+    assert "is not run for db" in " ".join((await swarm.plan(f"backup --pause db {file}")).plan.all_warnings)
+
+
+def test_a_json_array_needs_no_shell():
+    assert label_commands.arguments('["redis-cli", "save"]') == ("redis-cli", "save")
+    assert label_commands.arguments("[ -e x ] && save") == ("sh", "-c", "[ -e x ] && save")
+
+
+async def test_a_volume_is_backed_up_without_an_unrelated_node(swarm, file, monkeypatch):
+    swarm.write(OLD)
+    swarm.container("tool")
+    cut_off(swarm, monkeypatch, OTHER)
+    prepared = await swarm.plan(f"backup --pause tables {file}")
+    assert f"{OTHER} could not be asked" in " ".join(prepared.plan.all_warnings)
+    await swarm.do(prepared)
+
+
+async def test_a_stopped_service_needs_every_node_on_which_it_may_have_run(swarm, file, monkeypatch):
+    await swarm.create_db()
+    swarm.scale("db", 0)
+    cut_off(swarm, monkeypatch, OTHER)
+    with pytest.raises(Unreachable, match=f"{OTHER} refuses SSH"):
+        await swarm.plan(f"backup db {file}")
+    await swarm.do(f"backup --from {HOME} db {file}")
