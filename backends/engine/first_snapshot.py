@@ -58,13 +58,13 @@ def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], ce
             path = LISTINGS[kind]
             items = responses.decoded[path] = decode_listing(kind, responses.peek(path), node_id, now)
             if kind is Kind.CONTAINER:
-                items = [_unjudged(each) for each in items if isinstance(each, Container)]
+                items = [_without_doubtful_health(each) for each in items if isinstance(each, Container)]
             inputs.append(Listing(kind, items, now, node_id if kind in LOCAL_KINDS else "", authority=manager))
     except BackendError:
         return None
     return fold(EMPTY, inputs).snapshot
 
 
-def _unjudged(container: Container) -> Container:
+def _without_doubtful_health(container: Container) -> Container:
     """A list cannot tell a failing container from one that was paused. The feed finds out a moment later."""
     return replace(container, health="", status="") if container.health == "unhealthy" else container

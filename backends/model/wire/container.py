@@ -50,6 +50,12 @@ def parse(text: str) -> Status:
     return Status(age, health[1] if health else "", int(code[1]) if code else None)
 
 
+def with_health(container: Container, health: str) -> Container:
+    """Corrects a container's health, also in its status text."""
+    shown = "health: starting" if health == "starting" else health
+    return replace(container, health=health, status=_HEALTH.sub(lambda _: f"({shown})", container.status))
+
+
 class EndpointSettings(Wire):
     """A container's attachment to one network: an entry of ``NetworkSettings.Networks`` in the Engine API."""
 

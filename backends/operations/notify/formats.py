@@ -94,13 +94,13 @@ def _names(notification: Notification) -> list[str]:
     return [_printable(shortened(text, _NAME_WIDTH)) for text in (notification.name, notification.place)]
 
 
-def _markdown(notification: Notification, limit: int, escape: Callable[[str], str] = str) -> str:
+def _markdown(notification: Notification, limit: int, encode: Callable[[str], str] = str) -> str:
     name, place = map(_inline, _names(notification))
 
     def render(lines: Sequence[str]) -> str:
         # A zero-width space keeps a run of backticks from ending the block.
         block = re.sub("`(?=`)", "`\u200b", "\n".join(lines))
-        return escape(f"{notification.heading}: {name} ({place})\n```\n{block}\n```")
+        return encode(f"{notification.heading}: {name} ({place})\n```\n{block}\n```")
 
     return _fitted(notification, render, limit)
 

@@ -10,10 +10,9 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from msgspec.structs import replace
-
 from backends.model import Container
 from backends.model.api import Engine
+from backends.model.wire.container import with_health
 from backends.model.wire.detail import container_detail
 from backends.state.feed.clock import Clock, clock_timeout
 from backends.util.errors import BackendError
@@ -49,9 +48,4 @@ async def with_checked_health(
     with suppress(TimeoutError):
         async with clock_timeout(clock, _TIMEOUT, lambda: 0.0):
             await asyncio.gather(*map(read, unread[:_MAX_READS]))
-    return [_with_health(each, healths[each.id]) if each.id in healths else each for each in containers]
-
-
-def _with_health(container: Container, health: str) -> Container:
-    suffix = {"healthy": " (healthy)", "starting": " (health: starting)", "unhealthy": " (unhealthy)"}.get(health, "")
-    return replace(container, health=health, status=container.status.replace(" (unhealthy)", suffix))
+    return [with_health(each, healths[each.id]) if each.id in healths else each for each in containers]
