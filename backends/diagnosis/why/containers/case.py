@@ -104,9 +104,9 @@ def container_case(
     inspected = {id: asker.ask(InspectQuery(container.node_id, Kind.CONTAINER, id)) or {} for id in read}
     image = asker.ask(InspectQuery(container.node_id, Kind.IMAGE, container.image_id)) or {}
     stand_ins = _as_listed(on_node, asker) | {
-        one.id: _stand_in(one, inspected[one.id], image if one is container else {}, asker)
-        for one in on_node
-        if one.id in inspected
+        member.id: _stand_in(member, inspected[member.id], image if member is container else {}, asker)
+        for member in on_node
+        if member.id in inspected
     }
     specs = {id: one.spec for id, one in stand_ins.items()}
     tasks = {id: one.task for id, one in stand_ins.items()}
