@@ -1,6 +1,6 @@
 """A command meets a deploy, a scale, a prune, an engine restart or SIGKILL, while a real database is being written to.
 
-``-k seed007`` selects a case, and ``DNET_SEEDS=100-199`` draws others. The cases are independent, so ``-n 4``
+``-k seed007`` selects a case, and ``DNET_SEEDS=200-299`` draws others. The cases are independent, so ``-n 4``
 shortens the run.
 """
 
@@ -23,11 +23,11 @@ from tests.walk.interference.stack import LOCAL, Stack
 pytestmark = [pytest.mark.lab, pytest.mark.batch(12)]
 
 #: A prune during a backup, SIGKILL during a move, and a deploy during a maintenance.
-_IN_CI = (30, 42, 87)
+_IN_CI = (99, 124, 128)
 
 
 def _cases() -> list[object]:
-    first, _, last = os.environ.get("DNET_SEEDS", "0-99").partition("-")
+    first, _, last = os.environ.get("DNET_SEEDS", "0-131").partition("-")
     draws = [draw(seed) for seed in range(int(first), int(last or first) + 1)]
     return [pytest.param(each, id=str(each), marks=[] if each.seed in _IN_CI else [pytest.mark.slow]) for each in draws]
 

@@ -15,6 +15,11 @@ from pathlib import Path
 
 import pytest
 
+from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport.base import transport_for
+from backends.nodes.volumes.copier import Copier
+from backends.util.errors import BackendError
 from tests.lab import database_images, engine_api
 from tests.lab.database_images import IMAGES
 from tests.lab.engine_api import wait_for
@@ -181,6 +186,18 @@ def _no_room(node: LabNode) -> Iterator[None]:
         yield
     finally:
         node.run("mount", "-o", "remount,size=50%", "/var/lib/docker")
+
+
+@pytest.mark.slow
+async def test_a_copy_stops_before_it_fills_the_disk(shop: Shop) -> None:
+    node = shop.lab.nodes["worker1"]
+    async with contextlib.aclosing(SdkEngine(transport_for(EndpointSpec(f"unix://{node.socket}")))) as engine:
+        await engine.connect()
+        copier = await Copier.start(engine, node.name, ["/usr/lib"], [])
+        with _no_room(node), pytest.raises(BackendError, match="nearly full"):
+            await copier.copy()
+        await copier.close()
+    shop.wait_for_cleanup()
 
 
 _FAULTS = [

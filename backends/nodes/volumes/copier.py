@@ -48,7 +48,15 @@ on_start() {
 }
 on_p() { clock; paused=1; timeout 10 docker pause $writers >/dev/null; }
 on_F() { fingerprint >/tmp/before; }
-on_C() { cp -a --reflink=auto /v/. /copies || { rm -rf /copies/*; return 1; }; }
+# The data may have grown since it was measured, or another backup may be copying too.
+on_C() {
+    cp -a --reflink=auto /v/. /copies & copying=$!
+    while [ $(($(stat -f -c '%a * %S' /copies))) -gt $((200 << 20)) ]; do sleep 0.05; done &&
+        echo 'its disk is nearly full' && kill $copying &
+    wait $copying 2>/dev/null; copied=$?
+    kill $! 2>/dev/null
+    [ $copied = 0 ] || { rm -rf /copies/*; return 1; }
+}
 on_V() { [ "$(fingerprint)" = "$(cat /tmp/before)" ] || echo changed; }
 on_u() { clock; unpause || return; clock; paused= patience=60; }
 on_k() { :; }

@@ -66,6 +66,8 @@ class Evidence:
     #: The rows in the backup's file, if there is one, and those that had been acknowledged before it was begun.
     saved: set[str] | None = None
     due: set[str] = field(default_factory=set)
+    #: The temporary objects of a backup or rehearsal that stayed.
+    leftovers: list[str] = field(default_factory=list)
 
 
 class Case:
@@ -83,7 +85,7 @@ class Case:
     def play(self) -> Evidence:
         stack, evidence = self.stack, self.evidence
         evidence.due = stack.acknowledged()
-        if self.draw.command == "restore":
+        if self.draw.replaces_data or self.draw.command == "rehearse":
             assert self._run("backup", *_FLAGS, stack.name, str(self._file)).code == 0
             stack.wait_for_rows(90)
         commands = self._commands()
@@ -112,7 +114,10 @@ class Case:
             "rebalance": [("rebalance",)],
             "move": [("move", f"{stack.name}_db", draw.other)],
             "backup": [("backup", stack.name, str(self._file))],
+            "pause": [("backup", "--pause", stack.name, str(self._file))],
             "restore": [("restore", str(self._file))],
+            "data": [("restore", "--data-only", str(self._file))],
+            "rehearse": [("restore", "--rehearse", str(self._file))],
             "stop": [("stop", *pin, stack.name), ("start", stack.name)],
             "deploy": [("deploy", *pin, "--resolve-image=never", "-c", stack.compose_file(2), stack.name)],
         }[draw.command]
@@ -213,6 +218,9 @@ class Case:
             stack.wait_for_rows(45)
         except TimeoutError as error:
             evidence.outage = str(error)
+        with contextlib.suppress(TimeoutError):
+            wait_for(lambda: not stack.temporary_objects(), "the removal of temporary objects", 90)
+        evidence.leftovers = stack.temporary_objects()
         evidence.after = {task.id for task in stack.running()}
         self._log(manager.docker("stack", "ps", "--no-trunc", stack.name))
         *earlier, last = stack.servers()

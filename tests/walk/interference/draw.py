@@ -9,9 +9,10 @@ from dataclasses import dataclass
 WORKERS = ("worker1", "worker2")
 
 #: About how many lines of progress a command prints. A drain includes its ``activate``, and a stop its ``start``.
-_STEPS = {"drain": 11, "maintain": 18, "rebalance": 4, "move": 5, "backup": 3, "restore": 5, "stop": 5, "deploy": 2}
+_STEPS = {"drain": 11, "maintain": 18, "rebalance": 4, "move": 5, "backup": 4, "restore": 5, "stop": 5, "deploy": 2}
+_STEPS |= {"pause": 2, "data": 5, "rehearse": 5}
 _EVENTS = ("nothing", "deploy", "scale", "prune", "restart", "kill")
-#: Any 48 consecutive seeds have each command meet each event.
+#: Any 66 consecutive seeds have each command meet each event.
 _PAIRS = random.Random(0).sample(list(itertools.product(_STEPS, _EVENTS)), len(_STEPS) * len(_EVENTS))
 
 
@@ -19,6 +20,7 @@ _PAIRS = random.Random(0).sample(list(itertools.product(_STEPS, _EVENTS)), len(_
 class Draw:
     seed: int
     command: str
+    """``pause`` is ``backup --pause``; ``data`` and ``rehearse`` are the restores with such flags."""
     event: str
     database: str
     storage: str
@@ -35,6 +37,10 @@ class Draw:
     restarted: str
     #: The direction that ``recover`` is given first.
     recovery: str
+
+    @property
+    def replaces_data(self) -> bool:
+        return self.command in ("restore", "data")
 
     def __str__(self) -> str:
         pin = "pinned" if self.is_pinned else "free"
@@ -57,7 +63,7 @@ def draw(seed: int) -> Draw:
         home=home,
         other=other,
         step=1 + int(chance.random() * _STEPS[command]),
-        delay=round(3 * chance.random() ** 2, 2),
+        delay=round((0.3 if command == "pause" else 3) * chance.random() ** 2, 2),
         scale=chance.choice((("db", 1), ("db", 1), ("web", 3))),
         restarted=chance.choice((home, home, other, "manager1")),
         recovery=chance.choice(("finish", "undo")),

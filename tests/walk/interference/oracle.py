@@ -41,7 +41,7 @@ def _locates_data(line: str, node: str) -> bool:
 
 def _owed_rows(draw: Draw, evidence: Evidence) -> set[str]:
     """All acknowledged rows, except those that a restore was asked to replace and did replace."""
-    if draw.command != "restore" or not _is_restored(evidence):
+    if not draw.replaces_data or not _is_restored(evidence):
         return evidence.acknowledged
     replaced = _task_after_backup(evidence)
     tasks = (replaced, *(server.task for server in evidence.servers if replaced in server.ancestors))
@@ -70,9 +70,9 @@ def _bad_backup(draw: Draw, evidence: Evidence) -> Iterator[str]:
     first = evidence.runs[0]
     if evidence.saved is not None and (missing := evidence.due - evidence.saved):
         yield f"the backup lacks {len(missing)} of the {len(evidence.due)} rows from before it"
-    if draw.command == "backup" and first.code == 0 and evidence.saved is None:
+    if draw.command in ("backup", "pause") and first.code == 0 and evidence.saved is None:
         yield "the backup succeeded without a file"
-    if draw.command == "restore":
+    if draw.replaces_data:
         is_restored = _is_restored(evidence)
         if first.code == 0 and not is_restored:
             yield "the restore succeeded, but no node has the rows of the backup instead of the old ones"
@@ -102,6 +102,8 @@ def _unplanned_restarts(draw: Draw, evidence: Evidence) -> Iterator[str]:
 
 
 def _is_planned(draw: Draw, plan: str, task: Task) -> bool:
+    if draw.command in ("pause", "rehearse"):
+        return False
     if draw.command in ("drain", "maintain") and task.node != draw.home:
         return False
     return any(task.service in line for line in plan.splitlines() if not _NO_ANNOUNCEMENT.match(line))
@@ -110,6 +112,8 @@ def _is_planned(draw: Draw, plan: str, task: Task) -> bool:
 def _bad_ending(draw: Draw, evidence: Evidence) -> Iterator[str]:
     if evidence.outage:
         yield evidence.outage
+    if evidence.leftovers:
+        yield f"temporary objects remain: {evidence.leftovers}"
     if evidence.is_unfinished:
         yield "recover could neither finish nor undo the change"
     for run in evidence.runs:

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from backends.model.rehearsal import REHEARSAL_PREFIX
+from backends.model.relay import HELPER
 from tests.lab.database_images import IMAGES
 from tests.lab.engine_api import EngineError, wait_for
 from tests.lab.images import BOX
@@ -155,6 +157,15 @@ class Stack:
             return sum(row.startswith(tasks) for row in self.acknowledged() - earlier) >= 3 and self.is_up()
 
         wait_for(has_written, "all services running, and the database writing", timeout, interval=0.2)
+
+    def temporary_objects(self) -> list[str]:
+        """Returns the names of the objects of rehearsals, and of the volumes that hold a backup's copies."""
+        api = self.lab.manager.api
+        objects = [each["Spec"] for kind in ("services", "configs") for each in api("GET", f"/{kind}")]
+        objects += api("GET", "/networks")
+        volumes = [each for node in self.lab.engines for each in node.api("GET", "/volumes")["Volumes"] or ()]
+        copies = [each["Name"] for each in volumes if HELPER in (each["Labels"] or ())]
+        return copies + [each["Name"] for each in (*objects, *volumes) if each["Name"].startswith(REHEARSAL_PREFIX)]
 
     def remove_services(self) -> None:
         """Removes them, and waits for their containers to end."""

@@ -182,6 +182,8 @@ async def _with_parts(
         for node in nodes:
             part = await _part(name, node, users, inspector.snapshot, cluster, is_only=len(nodes) == 1)
             _add(parts, part)
+    if manifest.live or manifest.paused:  # a stop is refused unless these are empty
+        omitted += selection.anonymous_volumes(services, inspector.snapshot)
     needs_data = bool(source) or not services
     has_data = any(chosen is None or part.node == chosen for part in parts)
     if needs_data and not has_data:

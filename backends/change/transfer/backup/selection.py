@@ -143,6 +143,16 @@ def omissions(services: Iterable[Service], saved: Collection[str], snapshot: Sna
                     yield f"{data.name} (CSI)"
 
 
+def anonymous_volumes(services: Iterable[Service], snapshot: Snapshot) -> Iterator[str]:
+    """Like ``omissions``, for the volumes that images declare. Only the nodes with other data have been read."""
+    targets = {service.id: {mount.target for mount in service.mounts} for service in services}
+    for container in snapshot.containers.values():
+        if container.service_id in targets and container.state == "running":
+            for mount in container.mounts:
+                if mount.type == "volume" and mount.destination not in targets[container.service_id]:
+                    yield f"{mount.destination} of {container.service_name} (anonymous volume)"
+
+
 def check_outside(file: str, parts: Iterable[BackupPart], snapshot: Snapshot) -> None:
     """Raises ``BadCommand`` if a backup's file lies inside its own data, where a restore would delete it."""
     local_parts = [part for part in parts if part.shared or part.node == snapshot.node_id]

@@ -178,6 +178,13 @@ async def test_a_container_that_the_user_has_paused_stays_so(swarm, file):
     assert paused(swarm) == ["db"]
 
 
+async def test_the_plan_names_the_anonymous_volumes_that_it_leaves_out(swarm, file):
+    await swarm.create_db()
+    _, container = swarm.world.container_of(swarm.tasks()[0])
+    container["Mounts"].append({"Type": "volume", "Name": "f" * 64, "Source": "", "Destination": "/wal", "RW": True})
+    assert "/wal of db (anonymous volume)" in " ".join((await swarm.plan(f"backup --pause db {file}")).plan.cautions)
+
+
 async def test_a_cancellation_unpauses(swarm, file, monkeypatch):
     await swarm.create_db()
     on_request(monkeypatch, "F", lambda _: cancel())
