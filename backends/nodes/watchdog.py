@@ -18,8 +18,8 @@ from backends.nodes.probe import helper
 from backends.util.errors import BackendError, Disconnected, TimedOut
 
 NAME = "dnet-tui-watchdog"
-#: Seconds without a heartbeat after which the container ends. Its program may change ``$patience``.
-PATIENCE = 15
+#: Seconds without a heartbeat after which the container ends. Its program may change ``$max_silence``.
+MAX_SILENCE = 15
 #: Seconds between heartbeats.
 _HEARTBEAT = 1.0
 #: Seconds for ``on_end`` when dnet-tui is there to wait for it.
@@ -38,7 +38,7 @@ reply() {
 }
 trap 'on_end; exit' TERM
 reply start
-while request=$(timeout $patience dd bs=1 count=1 status=none) && [ -n "$request" ]; do
+while request=$(timeout $max_silence dd bs=1 count=1 status=none) && [ -n "$request" ]; do
     printf '\n'
     case $request in
     [a-z]) reply $request ;;
@@ -49,7 +49,7 @@ on_end
 """
 
 
-class RequestFailed(BackendError):
+class WatchdogError(BackendError):
     """A function of the program has failed. The message is its output."""
 
 
@@ -75,7 +75,7 @@ class Watchdog:
         ``job`` is a word for its name. ``arguments`` are ``$1`` and so on, outside the functions. ``host`` is a
         ``HostConfig`` that has a tmpfs at ``/tmp``.
         """
-        command = ("sh", "-c", f"shift; patience={PATIENCE}\n{program}{_LOOP}", NAME, job, *arguments)
+        command = ("sh", "-c", f"shift; max_silence={MAX_SILENCE}\n{program}{_LOOP}", NAME, job, *arguments)
         name = f"{NAME_PREFIX}{job}-{secrets.token_hex(4)}"  # the prefix hides it from dnet-tui's event log
         watchdog = cls(*await helper.run(engine, command, host, name=name, kill=False))
         try:
@@ -86,7 +86,7 @@ class Watchdog:
         return watchdog
 
     async def ask(self, request: str) -> str:
-        """Returns the output of ``on_REQUEST``. Raises ``RequestFailed`` if that fails."""
+        """Returns the output of ``on_REQUEST``. Raises ``WatchdogError`` if that fails."""
         with contextlib.suppress(BackendError, OSError):  # the lack of a reply says it better
             await self._session.write(request.encode())
         return await self._reply()
@@ -105,7 +105,7 @@ class Watchdog:
 
     @property
     def _is_silent(self) -> bool:
-        return asyncio.get_running_loop().time() - self._last_heard > PATIENCE
+        return asyncio.get_running_loop().time() - self._last_heard > MAX_SILENCE
 
     async def _reply(self) -> str:
         while True:
@@ -114,14 +114,14 @@ class Watchdog:
                     line = await self._replies.get()
                 break
             if self._is_silent:
-                raise TimedOut(f"the node sent nothing for {PATIENCE} s")
+                raise TimedOut(f"the node sent nothing for {MAX_SILENCE} s")
         if line is None:
             self._replies.put_nowait(None)
             raise Disconnected("the connection was lost, or the helper container has ended")
         status, _, output = line.decode(errors="replace").partition(" ")
         lines = output.strip("\r").split("\r")
         if status != "0":
-            raise RequestFailed("; ".join(lines[-3:]) or f"the helper container failed with status {status}")
+            raise WatchdogError("; ".join(lines[-3:]) or f"the helper container failed with status {status}")
         return "\n".join(lines)
 
     async def _beat(self) -> None:

@@ -12,7 +12,7 @@ from backends.demo.http import Hijack, HttpRequest, HttpResponse, head, json_res
 from backends.nodes.volumes import copier
 
 
-class Program:
+class WatchdogProgram:
     """A job's shell program."""
 
     def answer(self, request: str) -> str:
@@ -27,7 +27,7 @@ def create(api: Api, request: HttpRequest, body: Obj) -> HttpResponse:
     """Creates a watchdog. It is not listed among the containers."""
     id = hex_id(request.query["name"])
     job, *arguments = body["Entrypoint"][4:]
-    api.host.helpers[id] = {"program": Program()}
+    api.host.helpers[id] = {"program": WatchdogProgram()}
     if job == copier.JOB:
         folder = f"/var/lib/docker/volumes/{id}/_data"
         program = CopierProgram(api.world, api.host, body["HostConfig"]["Mounts"], arguments, folder)
@@ -36,7 +36,7 @@ def create(api: Api, request: HttpRequest, body: Obj) -> HttpResponse:
 
 
 def attach(api: Api, id: str) -> Hijack:
-    program: Program = api.host.helpers[id]["program"]
+    program: WatchdogProgram = api.host.helpers[id]["program"]
 
     def send(writer: asyncio.StreamWriter, request: str) -> None:
         try:

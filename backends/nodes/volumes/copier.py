@@ -44,7 +44,7 @@ on_start() {
         if cp --reflink=always "$file" /copies/probe 2>/dev/null; then printf ' 1'; else printf ' 0'; fi
         rm -f /copies/probe
     done
-    [ -n "$writers" ] || patience=60
+    [ -n "$writers" ] || max_silence=60
 }
 on_p() { clock; paused=1; timeout 10 docker pause $writers >/dev/null; }
 on_F() { fingerprint >/tmp/before; }
@@ -58,7 +58,7 @@ on_C() {
     [ $copied = 0 ] || { rm -rf /copies/*; return 1; }
 }
 on_V() { [ "$(fingerprint)" = "$(cat /tmp/before)" ] || echo changed; }
-on_u() { clock; unpause || return; clock; paused= patience=60; }
+on_u() { clock; unpause || return; clock; paused= max_silence=60; }
 on_k() { :; }
 # The engine may still be carrying out a pause that has timed out.
 on_end() {

@@ -28,7 +28,14 @@ from backends.change.transfer.backup.comparing import (
     refusal,
     replacement_warning,
 )
-from backends.change.transfer.backup.copying import NodeCopy, Writer, find_writers, owners, plan_copies, to_pause
+from backends.change.transfer.backup.copying import (
+    NodeCopy,
+    WritingContainer,
+    find_writers,
+    owners,
+    plan_copies,
+    to_pause,
+)
 from backends.change.transfer.backup.label_commands import as_planned, find_commands, skipped_warnings
 from backends.change.transfer.backup.objects import with_objects
 from backends.change.transfer.backup.saving import BackupState
@@ -48,7 +55,7 @@ from backends.model import Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import estimate_seconds
-from backends.nodes.watchdog import PATIENCE
+from backends.nodes.watchdog import MAX_SILENCE
 from backends.state.data.stores import store
 from backends.state.slots import has_finished
 from backends.util.processes import operator
@@ -125,7 +132,7 @@ def _in_reading_order(manifest: Manifest, copies: Sequence[NodeCopy]) -> Manifes
     return structs.replace(manifest, parts=tuple(sorted(manifest.parts, key=lambda part: part.node in copied)))
 
 
-def _pause_steps(writers: Sequence[Writer], action: Action, snapshot: Snapshot) -> Iterator[ApiCall]:
+def _pause_steps(writers: Sequence[WritingContainer], action: Action, snapshot: Snapshot) -> Iterator[ApiCall]:
     for writer in writers:
         node = snapshot.node_name(writer.node)
         effect = PredictedEffect(action, "container", writer.name, writer.id, node)
@@ -283,7 +290,7 @@ def _facts(request: Backup, manifest: Manifest, state: BackupState, snapshot: Sn
             method = "shares its blocks with the data (reflink)" if copy.is_cloned else f"takes {size(copy.size)}"
             yield "copy", f"on {snapshot.node_name(copy.node)} until the transfer ends; {method}"
     if state.writers:
-        yield "if killed", f"the node unpauses them by itself within {PATIENCE} s"
+        yield "if killed", f"the node unpauses them by itself within {MAX_SILENCE} s"
     yield from downtime_facts(state.users, snapshot)
     if state.surplus:
         names = listing([os.path.basename(path) for path in state.surplus], 8)

@@ -22,7 +22,7 @@ from backends.util.wording import listing, size
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Writer:
+class WritingContainer:
     """A container that is paused for a backup."""
 
     owner: str
@@ -46,7 +46,7 @@ class NodeCopy:
     """Why there is no copy, so that the writers must wait for the transfer."""
 
 
-async def find_writers(places: Sequence[Place], cluster: Cluster) -> tuple[Writer, ...]:
+async def find_writers(places: Sequence[Place], cluster: Cluster) -> tuple[WritingContainer, ...]:
     users = DataUsers(places=tuple(places), writers_only=True)
     writers = []
     for node_id, engine in (await reach(cluster, (place.node for place in places))).items():
@@ -55,20 +55,22 @@ async def find_writers(places: Sequence[Place], cluster: Cluster) -> tuple[Write
     return tuple(sorted(writers))
 
 
-def _writer(container: Container, node_id: str) -> Writer:
-    return Writer(owner_name(container), node_id, container.id, container.name, is_paused=container.state == "paused")
+def _writer(container: Container, node_id: str) -> WritingContainer:
+    return WritingContainer(
+        owner_name(container), node_id, container.id, container.name, is_paused=container.state == "paused"
+    )
 
 
-def to_pause(writers: Iterable[Writer], node_id: str = "") -> list[Writer]:
+def to_pause(writers: Iterable[WritingContainer], node_id: str = "") -> list[WritingContainer]:
     return [writer for writer in writers if not writer.is_paused and node_id in ("", writer.node)]
 
 
-def owners(writers: Iterable[Writer]) -> list[str]:
+def owners(writers: Iterable[WritingContainer]) -> list[str]:
     return sorted({writer.owner for writer in writers})
 
 
 async def plan_copies(
-    parts: Sequence[BackupPart], writers: Sequence[Writer], cluster: Cluster, snapshot: Snapshot
+    parts: Sequence[BackupPart], writers: Sequence[WritingContainer], cluster: Cluster, snapshot: Snapshot
 ) -> tuple[NodeCopy, ...]:
     """Asks each node for room. Raises ``BadCommand`` if one of ``writers`` could not be paused."""
     copies = []
@@ -93,12 +95,12 @@ async def plan_copies(
     return tuple(copies)
 
 
-def _nodes(parts: Iterable[BackupPart], writers: Iterable[Writer]) -> list[str]:
+def _nodes(parts: Iterable[BackupPart], writers: Iterable[WritingContainer]) -> list[str]:
     return sorted({*(part.node for part in parts), *(writer.node for writer in writers)})
 
 
 async def _start_copier(
-    node_id: str, parts: Sequence[BackupPart], writers: Sequence[Writer], cluster: Cluster, snapshot: Snapshot
+    node_id: str, parts: Sequence[BackupPart], writers: Sequence[WritingContainer], cluster: Cluster, snapshot: Snapshot
 ) -> Copier:
     sources = [part.name for part in parts if part.node == node_id]
     ids = [writer.id for writer in to_pause(writers, node_id)]
@@ -134,7 +136,7 @@ class NodeCopies:
         self._paused: set[str] = set()
         self._listed_at: dict[str, str] = {}
         self._ended_pauses: dict[str, Pause] = {}
-        self.writers: tuple[Writer, ...] = ()
+        self.writers: tuple[WritingContainer, ...] = ()
 
     @property
     def paused_seconds(self) -> float:
@@ -147,7 +149,7 @@ class NodeCopies:
         numbers = (number for number, part in enumerate(self._parts, 1) if part.node not in self._copied)
         return max(numbers, default=0)
 
-    async def prepare(self, planned: Sequence[NodeCopy], planned_writers: Sequence[Writer]) -> None:
+    async def prepare(self, planned: Sequence[NodeCopy], planned_writers: Sequence[WritingContainer]) -> None:
         """Starts the copiers, which end with the run's resources."""
         self._copied = {copy.node for copy in planned if not copy.obstacle}
         if self._pauses:
@@ -156,7 +158,7 @@ class NodeCopies:
             with self._falling_back(node_id):
                 await self._prepare_node(node_id)
 
-    async def _find_writers(self, planned: Sequence[Writer]) -> None:
+    async def _find_writers(self, planned: Sequence[WritingContainer]) -> None:
         """A service may have replaced its task since the plan."""
         for node_id in {place.node for place in self._places}:
             self._listed_at[node_id] = await node_time(await self._run.cluster.engine_at(node_id))

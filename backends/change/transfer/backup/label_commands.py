@@ -27,7 +27,7 @@ _KEPT, _SHOWN = 64 << 10, 300
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class PlannedCommand:
+class PlannedLabelCommand:
     owner: str
     """The name of the service or standalone container."""
     text: str
@@ -41,7 +41,7 @@ class LabelCommand:
     node: str
     container: Container
     text: str
-    planned: PlannedCommand
+    planned: PlannedLabelCommand
 
 
 async def find_commands(places: Sequence[Place], cluster: Cluster, snapshot: Snapshot) -> list[LabelCommand]:
@@ -53,21 +53,23 @@ async def find_commands(places: Sequence[Place], cluster: Cluster, snapshot: Sna
             labels = {**container.labels, **(service.labels if service else {})}
             if text := labels.get(LABEL, "").strip():
                 masked = await _masked(text, engine, container, snapshot)
-                commands.append(LabelCommand(node_id, container, text, PlannedCommand(owner_name(container), masked)))
+                commands.append(
+                    LabelCommand(node_id, container, text, PlannedLabelCommand(owner_name(container), masked))
+                )
     return commands
 
 
-def as_planned(commands: Iterable[LabelCommand]) -> tuple[PlannedCommand, ...]:
+def as_planned(commands: Iterable[LabelCommand]) -> tuple[PlannedLabelCommand, ...]:
     return tuple(sorted({command.planned for command in commands}))
 
 
-def skipped_warnings(services: Iterable[Service], planned: Sequence[PlannedCommand]) -> Iterator[str]:
+def skipped_warnings(services: Iterable[Service], planned: Sequence[PlannedLabelCommand]) -> Iterator[str]:
     owners = {command.owner for command in planned}
     if names := sorted(each.name for each in services if each.labels.get(LABEL) and each.name not in owners):
         yield f"The command in {LABEL} is not run for {listing(names)}: no running container of it mounts the data."
 
 
-async def run_commands(run: ProcedureRun, places: Sequence[Place], planned: Sequence[PlannedCommand]) -> None:
+async def run_commands(run: ProcedureRun, places: Sequence[Place], planned: Sequence[PlannedLabelCommand]) -> None:
     """Runs them all at once. Raises ``BackendError`` if one fails, or if they are no longer those of the plan."""
     if not planned:
         return

@@ -23,14 +23,14 @@ from backends.change.transfer.archive.members import Contents
 from backends.change.transfer.archive.tar import ArchiveWriter
 from backends.change.transfer.backup import keeping
 from backends.change.transfer.backup.comparing import objections_to_copy, refusal
-from backends.change.transfer.backup.copying import NodeCopies, NodeCopy, Writer, owners, to_pause
-from backends.change.transfer.backup.label_commands import PlannedCommand, run_commands
+from backends.change.transfer.backup.copying import NodeCopies, NodeCopy, WritingContainer, owners, to_pause
+from backends.change.transfer.backup.label_commands import PlannedLabelCommand, run_commands
 from backends.change.transfer.downtime import check_stopped, start_in_order, stop
 from backends.change.transfer.requests import Backup
 from backends.change.transfer.users import DataUsers
 from backends.model.spec import nested
 from backends.nodes.volumes.data import NodeData
-from backends.nodes.watchdog import PATIENCE
+from backends.nodes.watchdog import MAX_SILENCE
 from backends.util.errors import BackendError
 from backends.util.wording import duration, listing, plural, size
 
@@ -44,10 +44,10 @@ class BackupState(ProcedureState):
     users: DataUsers
     """Those that it stops, until they run again."""
     depends_on: dict[str, dict[str, str]]
-    commands: tuple[PlannedCommand, ...] = ()
-    writers: tuple[Writer, ...] = ()
+    commands: tuple[PlannedLabelCommand, ...] = ()
+    writers: tuple[WritingContainer, ...] = ()
     """Those that it plans to pause."""
-    paused: tuple[Writer, ...] = ()
+    paused: tuple[WritingContainer, ...] = ()
     """Those that it may have paused, and not yet unpaused."""
     copies: tuple[NodeCopy, ...] = ()
     surplus: tuple[str, ...] = ()
@@ -61,7 +61,7 @@ def procedure(state: BackupState) -> ProcedureSteps[BackupState]:
     if state.resumed:  # half an archive cannot be continued, so finishing cleans up as undoing does
         cleanup = Step("removing the partial file", _remove_partial, undo=_remove_partial, undo_order=UndoOrder.FIRST)
         return [cleanup, Step("starting the writers", _give_up, undo=_let_go)]
-    backup = _Backup()
+    backup = _BackupSteps()
     return [
         Step("opening the file", backup.open, undo=_remove_partial, undo_order=UndoOrder.FIRST),
         Step("running the commands of labels", backup.run_commands),
@@ -77,7 +77,7 @@ def procedure(state: BackupState) -> ProcedureSteps[BackupState]:
     ]
 
 
-class _Backup:
+class _BackupSteps:
     """The steps that share the archive and the copies. The file gets its name only once it is complete."""
 
     _request: Backup
@@ -230,7 +230,7 @@ async def _unpause(run: BackupRun) -> str:
         except BackendError, TimeoutError:
             unreached.append(run.cluster.snapshot.node_name(node_id))
     if unreached:
-        return f"{listing(unreached)} was not reached, and unpauses by itself after {PATIENCE} s without contact."
+        return f"{listing(unreached)} was not reached, and unpauses by itself after {MAX_SILENCE} s without contact."
     return "Nothing stays paused."
 
 
