@@ -31,6 +31,10 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
         lab.manager.docker("service", "rm", NAME)
         for node in lab.nodes.values():
             node.run("timeout", "30", "sh", "-c", f"until docker volume rm -f {VOLUME}; do sleep 0.2; done")
+            for old_copy in node.docker("volume", "ls", "-qf", f"name={VOLUME}.old-").split():
+                for guard in node.docker("ps", "-aqf", f"volume={old_copy}").split():
+                    node.docker("rm", "-f", guard)
+                node.docker("volume", "rm", old_copy)
 
 
 def command(app: Tmux, text: str, shows: str) -> None:

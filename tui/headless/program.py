@@ -121,7 +121,7 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
                 doing = f"sending the remaining steps before exiting (up to {shutdown.LIMIT:g} s)"
                 if any(change.undoes for change in shutdown.running):
                     suspends = any(change.suspends for change in shutdown.running)
-                    doing = f"{'saving its progress' if suspends else 'starting the services again'} before exiting"
+                    doing = f"{'saving its progress' if suspends else 'undoing its steps'} before exiting"
                     task.cancel()  # a procedure delays this until it has ended
                 else:
                     finishing[0].add_done_callback(lambda _: task.cancel())
