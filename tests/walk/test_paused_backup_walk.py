@@ -219,8 +219,10 @@ def test_the_node_unpauses_by_itself(shop: Shop, way: str, fault: str) -> None:
         # WHEN dnet-tui is killed or suspended, or its connections to the node drop every packet
         began = time.monotonic()
         with _dropping(lab.manager, node) if fault == "cut" else contextlib.nullcontext():
-            if fault != "cut":
-                os.killpg(process.pid, signal.SIGKILL if fault == "kill" else signal.SIGSTOP)
+            if fault == "kill":
+                os.killpg(process.pid, signal.SIGKILL)
+            elif fault == "suspend":  # nsenter then stops itself, and passes on the signal to continue
+                os.kill(int(Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text()), signal.SIGSTOP)
             # THEN the database answers again, without recover
             wait_for(lambda: not shop.is_paused(node), "the end of the pause", 60)
             shop.wait_for_rows(60)
