@@ -24,6 +24,7 @@ from backends.nodes.transport.ssh import SshNodeLink
 from backends.nodes.volumes import bypass, container
 from backends.nodes.volumes.data import MissingData, NodeData
 from backends.nodes.volumes.measurement import obstacle
+from backends.nodes.volumes.script import SCRIPT
 from backends.util.errors import BackendError, TimedOut
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.lab import Lab
@@ -439,3 +440,58 @@ async def test_a_lost_ssh_connection_leaves_no_fifo(ends: list[End], index: int)
             await new.at("a").stage("id", cut(chunks))
     # THEN no process or directory stays
     await until(lambda: not any(end.helpers() or fifos(end) or end.sh(f"ls -d {directory} || true") for end in ends))
+
+
+@pytest.mark.parametrize("place", ["volume", pytest.param("host path", marks=slow)])
+async def test_replaced_data_is_kept_exactly(ends: list[End], place: str) -> None:
+    # GIVEN data, and a volume for its old copy, which is on another file system than a host path
+    end = ends[0]
+    old = f"{end.name}-old"
+    end.sh(f"docker volume create {end.name}; docker volume create {old}")
+    end.sh(f"for v in {end.name} {old}; do ln -s $(docker volume inspect -f '{{{{.Mountpoint}}}}' $v) $v; done")
+    data, folder = (end.volume(), end.name) if place == "volume" else (end.at("a"), "a")
+    end.python(folder, _FILL)
+    before, inode = end.python(folder, _DESCRIBE), end.sh(f"stat -c %i {folder}/plain")
+    root = end.sh(f"stat -c '%a %u' {folder}/")
+    # WHEN it is replaced
+    await data.stage("id", archive("data/", "data/new"), replace=True)
+    await data.verify("id")
+    await data.swap("id", hold=True)
+    await data.retire("id", old)
+    await data.commit("id")
+    # THEN only the old copy has it, by a rename if possible; staging has changed the root's time
+    assert (end.sh(f"ls -A {folder}/"), end.python(old, _DESCRIBE)[1:]) == ("new", before[1:])
+    assert end.sh(f"stat -c '%a %u' {old}/") == root
+    assert place != "volume" or end.sh(f"stat -c %i {old}/plain") == inode
+    await until(lambda: not end.helpers())
+    end.sh(f"docker volume rm {old}")
+
+
+@slow
+@pytest.mark.parametrize("path", ["d/e/f", "g"])
+async def test_a_path_is_replaced_alone_however_often_it_is_killed(
+    ends: list[End], path: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # GIVEN a staged path, whose parent is a symbolic link at first
+    end = ends[1]
+    end.sh(f"docker volume create {end.name}; mkdir -p b/d/e outside; echo new | tee b/d/e/f b/g")
+    end.sh("chown -R 7 b/d; chmod 750 b/d; echo old | tee a/g a/other; ln -s ../outside a/d")
+    data = NodeData(end.engine, f"{end.path}/a", end.node.name, path=path)
+    if "/" in path:
+        with pytest.raises(BackendError, match="d is a symbolic link"):
+            await copy(end.at("b"), data, "id", replace=True)
+    end.sh("rm a/d")
+    await copy(end.at("b"), data, "id", replace=True)
+    await data.verify("id")
+    # WHEN the swap ends after each rename
+    with monkeypatch.context() as patch:
+        patch.setattr("backends.nodes.volumes.script.SCRIPT", 'mv() { command mv "$@"; fail killed; }' + SCRIPT)
+        for _ in range(7):
+            with contextlib.suppress(container.StepFailed):
+                await data.swap("id", hold=True)
+    await data.retire("id", end.name)
+    await data.commit("id")
+    # THEN the rest stays, and a new parent is as in the archive
+    kept = end.sh(f"find $(docker volume inspect -f '{{{{.Mountpoint}}}}' {end.name}) -type f -exec cat {{}} +")
+    assert (end.sh(f"cat a/{path} a/other; ls outside"), kept) == ("new\nold", "old" * (path == "g"))
+    assert end.sh("stat -c '%u %a' a/d || ls -A a") == ("g\nother" if path == "g" else "7 750")

@@ -37,6 +37,8 @@ done"""
 _FAULTS = ("kill", "cut-source", "full-destination", "kill", "cut-destination", "full-source")
 _COMMANDS = ("move", "backup", "restore")
 #: A disk that is full at a random time often misses the copy. One that is *filling* ends at a random byte of it.
+_REMOVE_OLD_COPIES = """docker ps -aq -f label=dnet-tui.guard=old-copy | xargs -r docker rm -f
+docker volume ls -q -f label=dnet-tui.old-copy | xargs -r docker volume rm"""
 _KINDS = [
     *itertools.product(["ssh"] * 3, _FAULTS, _COMMANDS),
     *itertools.product(["relay"], _FAULTS, _COMMANDS),
@@ -70,6 +72,7 @@ def service_on(lab: Lab, node: LabNode, name: str, *, is_pinned: bool) -> Iterat
         lab.manager.docker("service", "rm", name)
         wait_for(lambda: not any(each.containers_of(name) for each in lab.engines), "the service's end", 120)
         for each in lab.engines:
+            each.run("sh", "-c", _REMOVE_OLD_COPIES)
             each.run("sh", "-c", f"docker volume rm {name}-a {name}-b; rm -rf {_WITNESS}/{name} {DISK}/*")
 
 
@@ -166,6 +169,11 @@ def test_the_service_runs_on_complete_data_after_recover(own_lab: Lab, seed, way
             "exec", container, "sh", "-c", f"{_IS_COMPLETE} && cat /a/generation /a/log"
         ).split()
         assert written <= set(log) or (command, generation) == ("restore", "1")
+        # and a restore has kept the data that it replaced
+        if (command, generation) == ("restore", "1"):
+            assert (
+                node.run("sh", "-c", f"cat {_ENGINE_DISK}/volumes/{name}-?.old-*/_data/generation").split() == ["2"] * 2
+            )
         # and success was reported only if true
         if code == 0:
             assert (node, generation) == (other if command == "move" else home, "1" if command == "restore" else "2")

@@ -34,6 +34,7 @@ from backends.change.verb import CheckContext, Verb
 from backends.change.volume.cluster import CLUSTER, cluster_spec
 from backends.model import Kind, Snapshot, Volume
 from backends.model.spec import Spec, assign, mapping
+from backends.state.data.old_copies import old_copy
 from backends.state.data.stores import store
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
@@ -172,6 +173,8 @@ def prune_exemption(volume: Volume) -> str:
     """
     if volume.driver != "local":
         return f"its driver is {volume.driver}"
+    if old_copy(volume):
+        return "it is a restore's old copy, which stays until you remove it by name"
     return "it has driver options" if volume.options else ""
 
 

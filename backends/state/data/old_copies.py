@@ -36,7 +36,7 @@ class OldCopy(Value, frozen=True, kw_only=True):
 
     @property
     def subject(self) -> str:
-        return f"{self.path} in {self.original}" if self.path else self.original
+        return f"{self.original}/{self.path}" if self.path else self.original
 
     @property
     def labels(self) -> dict[str, str]:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from backends.change.cli.flag_error import refuse
 from backends.change.stack.revisions import references
-from backends.change.transfer.archive.manifest import BackupPart, Manifest
+from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup.copies import Renaming, copy_of, network_body
 from backends.change.transfer.backup.narrowing import RestoreScope
 from backends.change.transfer.backup.subtree import Subtree
@@ -59,6 +59,7 @@ def copied(
         manifest,
         kind=manifest.kind if specs else "volume",
         name=name,
+        nodes={part.node: SavedNode(part.node) for part in parts},
         parts=tuple(volumes),
         services={each.spec["Name"]: each.spec for each in copies.values()},
         networks={renaming.network: network_body(renaming)},

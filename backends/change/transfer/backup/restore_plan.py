@@ -181,7 +181,7 @@ def _subject(request: Restore, scope: RestoreScope) -> str:
 
 
 def _described(name: str, subtree: str) -> str:
-    return f"{subtree} in {name}" if subtree else name
+    return f"{name}/{subtree}" if subtree else name
 
 
 def _specs_to_restore(manifest: Manifest, placing: Placing, snapshot: Snapshot) -> dict[str, Spec]:

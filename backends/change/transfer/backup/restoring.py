@@ -71,6 +71,8 @@ class RestoreState(ProcedureState):
     """Number of targets that are known to be replaced. The others must still have their staging directory."""
     is_beside: bool = False
     """True if it restores under a new name."""
+    unkept: tuple[str, ...] = ()
+    """The paths of the targets whose old copy could not be completed."""
 
     @property
     def old_copies(self) -> list[OldCopy]:
@@ -184,6 +186,7 @@ async def _replace(number: int, target: RestoreTarget, run: ProcedureRun[Restore
         try:
             await data.retire(_transfer(run, target), target.old_copy.name)
         except (StepFailed, MissingData) as error:  # the services must start all the same
+            run.remember(unkept=(*run.state.unkept, target.path))
             held_at = data.held_path(_transfer(run, target))
             run.failures.append(
                 f"{error} Do not use {target.old_copy.name}: what it lacks is in {held_at} at the data."
@@ -216,7 +219,7 @@ async def _mark_copies(run: ProcedureRun[RestoreState]) -> None:
 
 
 async def _start_restored(run: ProcedureRun[RestoreState]) -> str:
-    kept = _kept(run.state.old_copies)
+    kept = _kept([each.old_copy for each in run.state.targets if each.old_copy and each.path not in run.state.unkept])
     await start_in_order(run, run.state.users, run.state.depends_on, f"The data is restored{kept}.")
     return f"{run.state.name} restored{kept}"
 
