@@ -460,7 +460,8 @@ async def test_replaced_data_is_kept_exactly(ends: list[End], place: str) -> Non
     await data.retire("id", old)
     await data.commit("id")
     # THEN only the old copy has it, by a rename if possible; staging has changed the root's time
-    assert (end.sh(f"ls -A {folder}/"), end.python(old, _DESCRIBE)[1:]) == ("new", before[1:])
+    assert end.sh(f"ls -A {folder}/") == "new"
+    assert all(entry.startswith("('.', ") for entry in set(end.python(old, _DESCRIBE)) ^ set(before))
     assert end.sh(f"stat -c '%a %u' {old}/") == root
     assert place != "volume" or end.sh(f"stat -c %i {old}/plain") == inode
     await until(lambda: not end.helpers())

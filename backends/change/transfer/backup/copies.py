@@ -152,6 +152,6 @@ def _remove_routes(spec: Spec, container: Spec, renaming: Renaming) -> Iterator[
         yield "proxy routes"
 
 
-def _is_kept(label: str) -> bool:
-    is_own = label.startswith("dnet-tui.") and label not in _KEPT_OWN_LABELS
-    return not (is_own or label == STACK_LABEL or _ROUTE_LABEL.match(label))
+def _is_kept(key: str) -> bool:
+    is_own = key.startswith("dnet-tui.") and key not in _KEPT_OWN_LABELS
+    return not (is_own or key == STACK_LABEL or _ROUTE_LABEL.match(key))

@@ -25,7 +25,7 @@ from backends.nodes.volumes.measurement import Measurement, estimate_seconds, ob
 from backends.state.data.old_copies import OldCopy, is_old_name, old_copy, old_name
 from backends.state.data.stores import store
 from backends.util.quoting import command_line
-from backends.util.wording import duration, listing, plural, size, stamp
+from backends.util.wording import duration, listing, plural, size
 
 
 class OldCopyPlanner:
@@ -92,12 +92,12 @@ def names_old_copy(file: str, env: CommandEnvironment) -> bool:
 
 async def read_old_copies(name: str, inspector: Inspector, cluster: Cluster) -> RestoreScope:
     """Describes the old copies that ``name`` stands for, as if they were a backup. Raises ``BadCommand``."""
-    found = await _find(name, inspector, cluster)
+    matches = await _find(name, inspector, cluster)
     snapshot = inspector.snapshot
     parts = []
     sources = {}
     subtrees = {}
-    for number, (volume, copy) in enumerate(found):
+    for number, (volume, copy) in enumerate(matches):
         node = snapshot.node_name(volume.node_id)
         measured = await NodeData(await cluster.engine_at(volume.node_id), volume.name, node).measure()
         data = store(snapshot, copy.original)
@@ -123,7 +123,7 @@ async def read_old_copies(name: str, inspector: Inspector, cluster: Cluster) -> 
             subtrees[part.path] = Subtree(checked_path(copy.path))
     nodes = {part.node: SavedNode(snapshot.node_name(part.node)) for part in parts}
     subject = name.rpartition(".")[0]
-    created = stamp(found[0][1].replaced) or ""
+    created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(matches[0][1].replaced))
     manifest = Manifest(kind="volume", name=subject, created=created, nodes=nodes, parts=tuple(parts))
     return RestoreScope(manifest=manifest, has_specs=False, subtrees=subtrees, old_copies=sources)
 
@@ -134,17 +134,17 @@ async def _find(name: str, inspector: Inspector, cluster: Cluster) -> list[tuple
     errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
     known = _old_copies(inspector.snapshot)
     group = [(volume, copy) for volume, copy in known if copy.group == name]
-    found = group or [(volume, copy) for volume, copy in known if volume.name == name]
-    if found and all(len(group) >= copy.count for _, copy in group):
-        return sorted(found, key=lambda each: each[0].id)
+    matches = group or [(volume, copy) for volume, copy in known if volume.name == name]
+    if matches and all(len(group) >= copy.count for _, copy in group):
+        return sorted(matches, key=lambda each: each[0].id)
     if unread := [id for id, error in zip(ids, errors, strict=True) if error]:
         await read_nodes(inspector, cluster, unread)  # raises one error for all of them, which offers the relay
         return await _find(name, inspector, cluster)
-    if not found:
+    if not matches:
         names = {text for volume, copy in known for text in (volume.name, copy.group)}
         raise refuse(f"There is no file or old copy {name}", "FILE", did_you_mean(name, names))
-    others = sorted({volume.name for volume, _ in found} - {name})
+    others = sorted({volume.name for volume, _ in matches} - {name})
     if not others:
-        return found
+        return matches
     hint = f"to restore one of the others, run {command_line('dnet-tui restore', others[0])}"
     raise refuse(f"Some old copies of {name} have been removed; only {listing(others, 8)} remain", "FILE", hint)
