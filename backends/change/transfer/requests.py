@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from backends.change.transfer.archive.earlier import EarlierBackup
     from backends.change.transfer.archive.manifest import Manifest
     from backends.change.transfer.archive.tar import ArchiveReader
-    from backends.change.transfer.backup.narrowing import RestoreScope
+    from backends.change.transfer.restore_scope import RestoreScope
 
 _WAIT = replace(StackStart.flags["wait-timeout"], help="How long services may take to become healthy; 0 is unlimited")
 

@@ -14,8 +14,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.stack.revisions import references
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup.copies import Renaming, copy_of, network_body
-from backends.change.transfer.backup.narrowing import RestoreScope
-from backends.change.transfer.backup.subtree import Subtree
+from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import STACK_LABEL, Snapshot
 from backends.model.spec import Spec
 from backends.state.data.stores import store

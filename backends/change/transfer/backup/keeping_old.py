@@ -15,9 +15,9 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.predict.inspector import Inspector
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
-from backends.change.transfer.backup.narrowing import RestoreScope, checked_path
+from backends.change.transfer.backup.narrowing import checked_path
 from backends.change.transfer.backup.selection import read_nodes
-from backends.change.transfer.backup.subtree import Subtree
+from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import Snapshot, Volume
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
@@ -12,29 +11,11 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.stack.revisions import references
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
-from backends.change.transfer.backup.subtree import Subtree
+from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import STACK_LABEL
 from backends.model.spec import Spec, nested
 from backends.nodes.volumes.script import STAGING_PREFIX
 from backends.util.wording import listing
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RestoreScope:
-    manifest: Manifest
-    """With only the chosen parts and services."""
-    has_specs: bool
-    subtrees: Mapping[str, Subtree] = field(default_factory=dict)
-    """For the parts that are not restored as a whole, by their path in the archive."""
-    old_copies: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    """If the data comes from old copies, the node and the volume or file of each part, by its path."""
-    facts: tuple[tuple[str, str], ...] = ()
-    cautions: tuple[str, ...] = ()
-    """These and ``facts`` are what drafting has found for the plan."""
-
-    def path_in(self, part: BackupPart) -> str:
-        subtree = self.subtrees.get(part.path)
-        return subtree.path if subtree else ""
 
 
 def narrowed(manifest: Manifest, options: OptionSet) -> RestoreScope:

@@ -31,7 +31,7 @@ from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.backup import beside, objects
 from backends.change.transfer.backup.keeping_old import OldCopyPlanner, earlier_facts, names_old_copy, read_old_copies
-from backends.change.transfer.backup.narrowing import RestoreScope, narrowed
+from backends.change.transfer.backup.narrowing import narrowed
 from backends.change.transfer.backup.placing import Placing
 from backends.change.transfer.backup.restoring import RestoreState, RestoreTarget, marked_names
 from backends.change.transfer.backup.selection import check_outside, read_nodes, read_tasks, users_of
@@ -39,6 +39,7 @@ from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.move.scope import nodes_of
 from backends.change.transfer.requests import Restore
+from backends.change.transfer.restore_scope import RestoreScope
 from backends.change.transfer.users import (
     Place,
     ServiceUser,

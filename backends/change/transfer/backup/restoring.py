@@ -26,11 +26,11 @@ from backends.change.steps import ApiCall, list_objects, segment
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
-from backends.change.transfer.backup.narrowing import RestoreScope
 from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.downtime import check_stopped, hold, start_in_order, stop, wait_for_exit
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.requests import Restore
+from backends.change.transfer.restore_scope import RestoreScope
 from backends.change.transfer.users import DataUsers, Place, ServiceUser
 from backends.model import Snapshot
 from backends.model.spec import Spec, as_object, nested

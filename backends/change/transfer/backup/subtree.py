@@ -5,25 +5,15 @@ from __future__ import annotations
 import os
 import tarfile
 from collections.abc import AsyncGenerator, AsyncIterable, Iterator
-from dataclasses import dataclass
 
 from backends.change.cli.flag_error import did_you_mean
 from backends.change.transfer.archive.members import BLOCK, Contents, padded
+from backends.change.transfer.restore_scope import Subtree
 from backends.nodes.volumes.checksum import pax_records
 from backends.util.errors import BackendError
 
 #: How many names are remembered for a suggestion.
 _MAX_NEIGHBOURS = 500
-
-
-@dataclass(frozen=True, slots=True)
-class Subtree:
-    path: str
-    """Relative to the volume."""
-    linked: frozenset[str] = frozenset()
-    """The files outside it that carry the contents of its hard links."""
-    contents: Contents | None = None
-    """``None`` unless the backup was surveyed."""
 
 
 class SubtreeFilter:

@@ -13,7 +13,8 @@ from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.request import render
 from backends.change.transfer.backup.copies import Renaming, copy_of
-from backends.change.transfer.backup.subtree import Subtree, SubtreeFilter
+from backends.change.transfer.backup.subtree import SubtreeFilter
+from backends.change.transfer.restore_scope import Subtree
 from backends.change.volume.verbs import prune_exemption
 from backends.model import STACK_LABEL
 from backends.model.guard import GUARD_LABEL
