@@ -152,6 +152,10 @@ def test_a_node_cleans_up_when_its_link_is_cut(lab: Lab) -> None:
             node.restore_link()
         print(process.communicate(timeout=300)[0])
         wait_for(lambda: not leftovers(lab), "the cleanup", 120)
+        # The next rehearsal ends the record of this one.
+        wait_for(lambda: node.name in lab.ready_nodes(), "the node's return", 120)
+        run(lab, "restore", "--rehearse", FILE)
+        assert "No unfinished changes" in run(lab, "recover")
 
 
 @pytest.mark.slow

@@ -5,9 +5,6 @@ from __future__ import annotations
 from backends.change.cli.flags import Source
 from backends.change.run.procedure import ProcedureVerb
 from backends.change.transfer.backup import backup_plan, restore_plan, restoring, saving
-from backends.change.transfer.rehearsal import plan as rehearsal_plan
-from backends.change.transfer.rehearsal import run as rehearsing
-from backends.change.transfer.rehearsal.state import RehearsalState
 from backends.change.transfer.requests import Backup, Restore
 from backends.model import Kind
 
@@ -24,18 +21,6 @@ BACKUP = ProcedureVerb(
     remaining=backup_plan.remaining,
     finishes_after_undo=True,
 )
-_REHEARSAL = ProcedureVerb(
-    request=Restore,
-    plan=rehearsal_plan.plan,
-    sources=(Source.FILE,),
-    needs=_NEEDS,
-    state=RehearsalState,
-    draft=rehearsal_plan.draft,
-    procedure=rehearsing.procedure,
-    remaining=rehearsal_plan.remaining,
-    finishes_after_undo=True,
-    failure="The rehearsal failed",
-)
 RESTORE = ProcedureVerb(
     request=Restore,
     plan=restore_plan.plan,
@@ -47,5 +32,4 @@ RESTORE = ProcedureVerb(
     procedure=restoring.procedure,
     remaining=restore_plan.remaining,
     finishes_after_undo=True,
-    variant=lambda request: _REHEARSAL if rehearsal_plan.is_asked_for(request) else None,
 )

@@ -39,11 +39,6 @@ from backends.util.wording import listing, plural, size
 _FLAGS = ("rehearse", "check", "node", "service", "with-registry-auth", "skip-checks", "wait-timeout")
 
 
-def is_asked_for(request: Restore) -> bool:
-    """``--check`` counts too, so that a real restore never runs in place of a rehearsal."""
-    return request.options.flag("rehearse") or "check" in request.options
-
-
 async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     _check_flags(request)
     file = await resolved_backup(request.file, env)

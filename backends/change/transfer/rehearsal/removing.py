@@ -80,7 +80,7 @@ async def remove_all(run: ProcedureRun[RehearsalState]) -> str:
             if node not in problems:
                 await _remove(run, await run.cluster.engine_at(node), collection)
         except BackendError as error:
-            problems[node] = f"{snapshot.node_name(node or snapshot.node_id)}: {error.with_hint}"
+            problems[node] = f"{snapshot.node_name(node or snapshot.node_id)}. {error.with_hint}"
     if problems:
         raise UndoPostponed(f"Temporary objects may be left on {next(iter(problems.values()))}")
     return "All temporary objects are removed."
