@@ -27,7 +27,7 @@ class CopierProgram:
         match request:
             case "start":
                 return f"{self._host.free_bytes} 1 0 0{' 0' * len(self._sources)}"
-            case "p" | "u":
+            case "p" | "U":
                 before = self._world.now()
                 self._is_pausing = True
                 if errors := self._set_paused(on=request == "p"):

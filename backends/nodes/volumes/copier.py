@@ -33,7 +33,6 @@ writers=$*
 clock() { date +%s.%N; }
 # Any write, rename or removal changes a ctime.
 fingerprint() { find /v -mindepth 1 -printf '%p %s %C@\n' 2>&1 | cksum; }
-unpause() { timeout 10 docker unpause $writers >/dev/null; }
 
 on_start() {
     [ -z "$writers" ] || docker container inspect $writers >/dev/null ||
@@ -44,9 +43,9 @@ on_start() {
         if cp --reflink=always "$file" /copies/probe 2>/dev/null; then printf ' 1'; else printf ' 0'; fi
         rm -f /copies/probe
     done
-    [ -n "$writers" ] || max_silence=60
+    [ -n "$writers" ] || on_k
 }
-on_p() { clock; paused=1; timeout 10 docker pause $writers >/dev/null; }
+on_p() { : >/tmp/paused; began=$(clock); timeout 10 docker pause $writers >/dev/null && echo $began; }
 on_F() { fingerprint >/tmp/before; }
 # The data may have grown since it was measured, or another backup may be copying too.
 on_C() {
@@ -58,13 +57,14 @@ on_C() {
     [ $copied = 0 ] || { rm -rf /copies/*; return 1; }
 }
 on_V() { [ "$(fingerprint)" = "$(cat /tmp/before)" ] || echo changed; }
-on_u() { clock; unpause || return; clock; paused= max_silence=60; }
-on_k() { :; }
+on_U() { began=$(clock); docker unpause $writers >/dev/null && rm /tmp/paused && echo $began $(clock); }
+on_k() { [ -e /tmp/paused ] || max_silence=60; }
 # The engine may still be carrying out a pause that has timed out.
 on_end() {
     for attempt in 1 2 3; do
-        [ -z "$paused" ] || unpause || { sleep 1; continue; }
-        return
+        [ -e /tmp/paused ] || return
+        timeout 60 docker unpause $writers >/dev/null && return
+        sleep 1
     done
 } 2>/dev/null
 """
@@ -155,7 +155,8 @@ class Copier:
     async def unpause(self) -> Pause:
         """Also raises if a writer is no longer paused, or if the node has unpaused them by itself."""
         with _explained("confirm that the writers stayed paused", self.node):
-            times = (await self._watchdog.ask("u")).split()
+            times = (await self._watchdog.ask("U")).split()
+        await self.check_kept()
         return Pause(self._paused_at, float(times[0]), float(times[-1]))
 
     async def copy_of(self, index: int) -> str:
@@ -165,7 +166,7 @@ class Copier:
         return f"{volume}/{_folder(index)}"
 
     async def check_kept(self) -> None:
-        """Raises if the copies may have been removed. Call it after reading one."""
+        """Raises if the copies may have been removed. Once nothing is paused, the node also waits longer for us."""
         with _explained("keep the copy", self.node):
             await self._watchdog.ask("k")
 

@@ -10,6 +10,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.reaching import reach
 from backends.change.transfer.archive.manifest import BackupPart
+from backends.change.transfer.backup.health_gaps import wait_for_gap
 from backends.change.transfer.passing_writers import node_time, unpaused_between, writers_since
 from backends.change.transfer.users import DataUsers, Place, active_containers, owner_name
 from backends.model import Container, Snapshot
@@ -177,7 +178,9 @@ class NodeCopies:
 
     async def pause(self) -> None:
         """No node copies before all have paused, so that the copies are of one moment."""
-        self._paused = {writer.node for writer in to_pause(self.writers)}
+        writers = to_pause(self.writers)
+        await wait_for_gap([(self._copiers[writer.node].engine, writer.id) for writer in writers], self._run.clock)
+        self._paused = {writer.node for writer in writers}
         await together(self._copiers[node_id].pause() for node_id in self._paused)
 
     async def copy(self) -> None:

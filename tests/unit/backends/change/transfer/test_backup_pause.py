@@ -8,7 +8,7 @@ import tarfile
 import pytest
 
 from backends.change.effects import RiskLevel
-from backends.change.transfer.backup import label_commands
+from backends.change.transfer.backup import health_gaps, label_commands
 from backends.change.transfer.backup.label_commands import LABEL
 from backends.demo import container_ops
 from backends.demo.handlers.copier import CopierProgram
@@ -183,6 +183,26 @@ async def test_the_plan_names_the_anonymous_volumes_that_it_leaves_out(swarm, fi
     _, container = swarm.world.container_of(swarm.tasks()[0])
     container["Mounts"].append({"Type": "volume", "Name": "f" * 64, "Source": "", "Destination": "/wal", "RW": True})
     assert "/wal of db (anonymous volume)" in " ".join((await swarm.plan(f"backup --pause db {file}")).plan.cautions)
+
+
+async def test_the_pause_waits_for_a_health_check_to_end(swarm, file, monkeypatch):
+    await swarm.create_db()
+    _, container = swarm.world.container_of(swarm.tasks()[0])
+    container["State"]["Health"] = {"Status": "healthy", "FailingStreak": 0, "Log": []}
+    answers = [True, True, False]
+    monkeypatch.setattr(health_gaps, "is_check_due", lambda *_: answers.pop(0))
+    on_request(monkeypatch, "p", lambda _: swarm.stepped(f"{len(answers)} left"))
+    await swarm.do(f"backup --pause db {file}")
+    assert "0 left" in swarm.steps
+
+
+@pytest.mark.parametrize(
+    ("interval", "since", "is_due"), [(10, 8.9, False), (10, 9.1, True), (1, 0.4, False), (0, 31, True)]
+)
+def test_a_check_is_due_shortly_before_its_interval_ends(interval, since, is_due):
+    state = {"StartedAt": "1970-01-01T00:00:01Z", "Health": {"Log": [{"End": "1970-01-01T00:01:40Z"}]}}
+    details = {"State": state, "Config": {"Healthcheck": {"Interval": interval * 10**9}}}
+    assert health_gaps.is_check_due(details, 100 + since) is is_due
 
 
 async def test_a_cancellation_unpauses(swarm, file, monkeypatch):

@@ -200,7 +200,7 @@ async def test_a_restore_that_starts_a_stopped_stack_removes_its_guards(swarm, t
 async def test_a_guard_stays_if_someone_has_drained_the_node_meanwhile(swarm, tmp_path):
     await add_queue(swarm)
 
-    with after(lambda: swarm.docker(f"node update --availability drain {SOURCE}"), (saving, "_check_copy")):
+    with after(lambda: swarm.docker(f"node update --availability drain {SOURCE}"), (saving, "check_stopped")):
         await swarm.move(f"dnet-tui backup --wait-timeout 1s post {tmp_path}/post.tar")
     await prune_workers(swarm)
 
