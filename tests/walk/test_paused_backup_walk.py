@@ -89,7 +89,7 @@ def _project(witness: Path) -> dict[str, object]:
 
     shared = f"{witness.parent}:/witness"
     # One failed check would make Swarm replace the task.
-    health = {"test": ["CMD", "true"], "interval": "2s", "timeout": "10s", "retries": 1}
+    health = {"test": ["CMD", "true"], "interval": "5s", "timeout": "10s", "retries": 1}
     services = {
         name: service(name, node, volumes=[f"{name}:/data", shared], healthcheck=health)
         for name, node in _HOMES.items()

@@ -14,9 +14,12 @@ from backends.model.api import Engine
 from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339
 from backends.state.feed.clock import Clock
+from backends.util.versions import is_older
 
-#: Seconds from the decision until the containers are paused.
-_MARGIN = 1.0
+#: The first release that surely does not hold a lock while it starts a check.
+_FIXED_IN = (27, 0)
+#: Seconds from the decision until the containers are paused, on a busy node.
+_MARGIN = 3.0
 #: Seconds after which the pause goes ahead in any case.
 _MAX_WAIT = 15.0
 _POLL = 0.1
@@ -25,9 +28,11 @@ _DEFAULT_INTERVAL = 30.0
 
 async def wait_for_gap(containers: Sequence[tuple[Engine, str]], clock: Clock) -> None:
     """Returns once none of the containers, by engine and ID, is due for a check. Raises ``BackendError``."""
+    versions = {engine: (await engine.info()).version for engine in {engine for engine, _ in containers}}
+    affected = [(engine, id) for engine, id in containers if is_older(versions[engine], _FIXED_IN)]
     deadline = clock.monotonic() + _MAX_WAIT
     while clock.monotonic() < deadline:
-        if not any(await asyncio.gather(*(_is_due(engine, id) for engine, id in containers))):
+        if not any(await asyncio.gather(*(_is_due(engine, id) for engine, id in affected))):
             return
         await clock.sleep(_POLL)
 

@@ -189,6 +189,7 @@ async def test_the_pause_waits_for_a_health_check_to_end(swarm, file, monkeypatc
     await swarm.create_db()
     _, container = swarm.world.container_of(swarm.tasks()[0])
     container["State"]["Health"] = {"Status": "healthy", "FailingStreak": 0, "Log": []}
+    swarm.world.hosts[HOME].engine = "20.10.24"
     answers = [True, True, False]
     monkeypatch.setattr(health_gaps, "is_check_due", lambda *_: answers.pop(0))
     on_request(monkeypatch, "p", lambda _: swarm.stepped(f"{len(answers)} left"))
@@ -197,7 +198,7 @@ async def test_the_pause_waits_for_a_health_check_to_end(swarm, file, monkeypatc
 
 
 @pytest.mark.parametrize(
-    ("interval", "since", "is_due"), [(10, 8.9, False), (10, 9.1, True), (1, 0.4, False), (0, 31, True)]
+    ("interval", "since", "is_due"), [(10, 6.9, False), (10, 7.1, True), (1, 0.4, False), (0, 31, True)]
 )
 def test_a_check_is_due_shortly_before_its_interval_ends(interval, since, is_due):
     state = {"StartedAt": "1970-01-01T00:00:01Z", "Health": {"Log": [{"End": "1970-01-01T00:01:40Z"}]}}
