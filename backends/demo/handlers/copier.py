@@ -10,6 +10,8 @@ from backends.demo.http import HttpError
 from backends.demo.world import FakeHost, World
 from backends.nodes.volumes.copier import SOURCES
 
+DISK_SIZE = 50 << 30
+
 
 class CopierProgram:
     """``folder`` is the host path of its anonymous volume."""
@@ -26,7 +28,7 @@ class CopierProgram:
     def answer(self, request: str) -> str:
         match request:
             case "start":
-                return f"{self._host.free_bytes} 1 0 0{' 0' * len(self._sources)}"
+                return f"{DISK_SIZE} {self._host.free_bytes} 1 0 0{' 0' * len(self._sources)}"
             case "p" | "U":
                 before = self._world.now()
                 self._is_pausing = True

@@ -7,8 +7,9 @@ the engine removes with it.
 from __future__ import annotations
 
 import contextlib
+import shutil
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from backends.model.api import Engine, Json
@@ -37,7 +38,7 @@ fingerprint() { find /v -mindepth 1 -printf '%p %s %C@\n' 2>&1 | cksum; }
 on_start() {
     [ -z "$writers" ] || docker container inspect $writers >/dev/null ||
         { echo 'the node needs the docker command, and its engine at /var/run/docker.sock'; return 1; }
-    stat -f --printf '%a %S %c %d' /copies || return
+    stat -f --printf '%b %a %S %c %d' /copies || return
     for source in /v/*; do
         file=$(find $source -type f -size +0 -print -quit 2>/dev/null)
         if cp --reflink=always "$file" /copies/probe 2>/dev/null; then printf ' 1'; else printf ' 0'; fi
@@ -74,10 +75,17 @@ on_end() {
 class CopySpace:
     """The file system on which Docker keeps its volumes."""
 
+    total: int
     free: int
     free_entries: int | None
     clones: tuple[bool, ...]
     """For each source, whether a copy shares its blocks (a reflink)."""
+
+    def beside(self, directory: str, size: int) -> CopySpace:
+        """Returns the space that is left once ``size`` bytes are written to a directory of this machine."""
+        disk = shutil.disk_usage(directory)
+        is_same_disk = disk.total == self.total and abs(disk.free - self.free) < _RESERVE
+        return replace(self, free=max(0, self.free - size)) if is_same_disk else self
 
     def needed(self, sources: Sequence[Measurement]) -> int:
         spare = _RESERVE + sum(source.needed for source in sources) // 10
@@ -116,8 +124,13 @@ class Copier:
         self.node = node
         self._watchdog = watchdog
         self._paused_at = 0.0
-        blocks, block_size, inodes, free_inodes, *clones = map(int, watchdog.greeting.split())
-        self.space = CopySpace(blocks * block_size, free_inodes if inodes else None, tuple(map(bool, clones)))
+        blocks, free_blocks, block_size, inodes, free_inodes, *clones = map(int, watchdog.greeting.split())
+        self.space = CopySpace(
+            total=blocks * block_size,
+            free=free_blocks * block_size,
+            free_entries=free_inodes if inodes else None,
+            clones=tuple(map(bool, clones)),
+        )
 
     @classmethod
     async def start(cls, engine: Engine, node: str, sources: Sequence[str], writer_ids: Sequence[str]) -> Copier:

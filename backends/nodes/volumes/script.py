@@ -181,8 +181,11 @@ can_rename() {
 do_retire() {
     at old || return 0
     at swapped || { [ -n "$child" ] && ! at new/data; } || fail 'it has not been replaced yet'
+    # Until it is complete, the old copy counts as mixed, and so cannot be read.
+    unfinished=/o/data/$staging-unfinished; mkdir -p $unfinished/filling
     if can_rename; then move_all "/shared/$near/$staging/old" "/shared/$far"
     else { exact_tar -cf - --format=posix --sparse -C "$S/old" . || fail; } | unpack -C /o/data; check; fi
+    sync -f /o/data; rm -r $unfinished
     if at old-root.tar; then unpack -C /o <"$S/old-root.tar"; fi
     sync -f /o/data; mv "$S/old" "$S/retired"; sync "$S"
 }

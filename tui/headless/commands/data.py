@@ -48,7 +48,7 @@ class BackupCommand(ArchiveCommand):
         "--plan. With -, stdout has only the archive. In a DIRECTORY, files are named by time, and --keep removes the "
         "oldest once the new one is verified.\n"
         "A service's label dnet-tui.backup.before names a command to run in its container first, such as redis-cli "
-        "save. If that fails, so does the backup.\n"
+        "-e save. If that fails, so does the backup.\n"
         "In a crontab:\n"
         "  0 3 * * * dnet-tui backup --yes --pause --keep 7 shop /backups/shop/"
     )
@@ -82,7 +82,7 @@ class RestoreCommand(ArchiveCommand):
     runner = "backup:restore"
     notes = (
         "Copies and verifies everything before it stops a service or replaces data. Services get their saved specs, "
-        "and are pinned to their data. --plan reads only the manifest. A DIRECTORY stands for its newest backup, and "
+        "and are pinned to their data. --plan verifies no data. A DIRECTORY stands for its newest backup, and "
         "- for stdin.\n"
         "--data-only, --service, --volume and --path restore a part, and --as restores beside the original. Replaced "
         "data is kept as an old copy until you remove it; to undo the restore, give that copy's name as FILE.\n"

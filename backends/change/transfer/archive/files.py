@@ -15,6 +15,7 @@ from typing import BinaryIO
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.transfer.archive.compressing import BadStream, PlainStream, compressor_for
+from backends.change.transfer.archive.manifest import Manifest
 from backends.change.transfer.archive.tar import MAGIC, ArchiveReader, ArchiveWriter, blocking
 from backends.model.wire import rfc3339
 from backends.util.errors import BackendError
@@ -51,7 +52,8 @@ def _backup_names(folder: str) -> list[str] | None:
 async def _newest(folder: str, names: list[str]) -> str:
     newest: dict[str, tuple[float, str]] = {}
     unreadable: list[tuple[float, str]] = []
-    for name in names:
+    swarms: list[Manifest] = []
+    for name in sorted(names):
         path = os.path.join(folder, name)
         try:
             with reading(path) as archive:
@@ -61,6 +63,11 @@ async def _newest(folder: str, names: list[str]) -> str:
                 unreadable.append((_apparent_time(path), str(error).rstrip(".")))
             continue
         subject = f"{manifest.kind} {manifest.name}"
+        first = next((other for other in swarms if other.is_from_same_swarm(manifest)), None)
+        if first is None:
+            swarms.append(first := manifest)
+        if first is not swarms[0]:
+            subject += f" of another swarm, saved by {first.user}"
         found = (rfc3339.parse(manifest.created) or _apparent_time(path), name)
         newest[subject] = max(found, newest.get(subject, found))
     if len(newest) > 1:
@@ -92,6 +99,15 @@ def reading(path: str) -> Iterator[ArchiveReader]:
     else:
         with io.FileIO(path) as file:
             yield ArchiveReader(file, path)
+
+
+@contextlib.asynccontextmanager
+async def reopened(path: str, pipe: ArchiveReader | None, manifest: Manifest) -> AsyncIterator[ArchiveReader]:
+    """Yields the backup after its manifest, as its plan has left a ``pipe``. Raises if it has been replaced since."""
+    with contextlib.nullcontext(pipe) if pipe else reading(path) as archive:
+        if not pipe and await archive.begin() != manifest:
+            raise BackendError(f"{path} has changed since this was planned.")
+        yield archive
 
 
 def check_output(path: str, needed: int = 0) -> None:

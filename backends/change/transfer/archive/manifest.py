@@ -17,6 +17,11 @@ from backends.util.wording import listing, plural, size
 FORMAT = 1
 
 
+def as_file_name(name: str) -> str:
+    """Returns the name of a stack, volume or host path without the characters that a file name should not have."""
+    return re.sub(r"^\W|[^\w.@-]", "_", name.lstrip("/"), flags=re.ASCII)
+
+
 class SavedNode(Struct, frozen=True):
     hostname: str
     role: str = ""
@@ -101,6 +106,10 @@ class Manifest(Struct, frozen=True, kw_only=True):
         for name, spec in self.services.items():
             if spec.get("Name") != name or not isinstance(spec.get("TaskTemplate"), dict):
                 raise ValueError(f"{name} has no service spec")
+
+    def is_from_same_swarm(self, other: Manifest) -> bool:
+        """Another swarm may have a stack of the same name, and save it to the same network mount."""
+        return not set(self.nodes.items()).isdisjoint(other.nodes.items())
 
     @property
     def contents(self) -> str:

@@ -50,10 +50,10 @@ async def blocking[T](work: Callable[[], T], failure: str) -> T:
     def run() -> None:
         try:
             result.set_result(work())
-        except BackendError as error:
-            result.set_exception(error)
         except (OSError, ValueError) as error:
             result.set_exception(BackendError(f"{failure}: {getattr(error, 'strerror', None) or error}."))
+        except Exception as error:
+            result.set_exception(error)
 
     THREAD_POOL.run(run)
     return await asyncio.wrap_future(result)

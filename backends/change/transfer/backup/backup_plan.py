@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -21,7 +20,7 @@ from backends.change.steps import ApiCall, Compiled, segment
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.archive.earlier import EarlierBackup, read_earlier
 from backends.change.transfer.archive.files import PIPE, check_output
-from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
+from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode, as_file_name
 from backends.change.transfer.backup import keeping, selection
 from backends.change.transfer.backup.comparing import (
     objections_to_plan,
@@ -94,7 +93,9 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     commands = as_planned(await find_commands(users.places, cluster, snapshot))
     warnings += skipped_warnings(services, commands)
     writers = await find_writers(users.places, cluster) if pauses else ()
-    copies = await plan_copies(manifest.parts, to_pause(writers), cluster, snapshot) if writers or users.names else ()
+    copies: tuple[NodeCopy, ...] = ()
+    if writers or users.names:
+        copies = await plan_copies(manifest.parts, to_pause(writers), file, cluster, snapshot)
     state = BackupState(
         phase="writing the backup",
         locks=(*users.locks, *(f"pause of {name}" for name in owners(writers))),
@@ -215,12 +216,9 @@ async def _part(
     if not measurement.exists:
         raise refuse(f"{name} was last used on {data.node}, but is gone", "from", "choose a copy with --from NODE")
     definition = await data.definition()
-    label = name.lstrip("/")
-    if not is_only:
-        label += f"@{data.node}"
-    safe_label = re.sub(r"^\W|[^\w.@-]", "_", label, flags=re.ASCII)[:240]
+    label = name if is_only else f"{name}@{data.node}"
     return BackupPart(
-        path=f"{known.kind}s/{safe_label}",
+        path=f"{known.kind}s/{as_file_name(label)[:240]}",
         kind="bind" if known.kind == "bind" else "volume",
         name=name,
         node=node,

@@ -11,9 +11,10 @@ from collections.abc import Collection, Mapping, Sequence
 from msgspec.structs import replace
 
 from backends.change.cli.flag_error import refuse
+from backends.change.service.check import checked_service
 from backends.change.stack.revisions import references
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
-from backends.change.transfer.backup.copies import Renaming, copy_of, network_body
+from backends.change.transfer.backup.service_copies import Renaming, copy_of, network_body
 from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import STACK_LABEL, Snapshot
 from backends.model.spec import Spec
@@ -73,8 +74,11 @@ def copied(
     facts = [("omits", f"{old}: {listing(each.left_out, 12)}") for old, each in copies.items() if each.left_out]
     if shared := sorted({entry[f"{noun}Name"] for spec in specs.values() for noun, entry in references(spec)}):
         facts.append(("shares", f"the secrets and configs {listing(shared, 8)}, which cannot be removed meanwhile"))
+    mounts = (mount for each in copies.values() for mount in checked_service(each.spec).service.mounts)
+    if paths := sorted({mount.source for mount in mounts if mount.type == "bind"}):
+        facts.append(("shares", f"the read-only host paths {listing(paths, 8)}, with any sockets in them"))
     if specs:
-        facts.append(("network", f"only {renaming.network}, which reaches neither other services nor the outside"))
+        facts.append(("network", f"only {renaming.network}, which has no route to other services or the outside"))
     else:
         facts.append(("note", "nothing uses the new data yet, so a prune would delete it"))
     as_files = {part.path: Subtree(posixpath.basename(part.name)) for part in parts if part.is_file}

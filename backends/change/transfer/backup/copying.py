@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from backends.change.cli.flag_error import refuse
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.reaching import reach
+from backends.change.transfer.archive.files import PIPE
 from backends.change.transfer.archive.manifest import BackupPart
 from backends.change.transfer.backup.health_gaps import wait_for_gap
 from backends.change.transfer.passing_writers import node_time, unpaused_between, writers_since
 from backends.change.transfer.users import DataUsers, Place, active_containers, owner_name
 from backends.model import Container, Snapshot
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.volumes.copier import Copier, Pause
+from backends.nodes.volumes.copier import Copier, CopySpace, Pause
 from backends.nodes.volumes.data import NodeData
+from backends.nodes.volumes.measurement import Measurement
 from backends.util.errors import BackendError
 from backends.util.together import together
 from backends.util.wording import listing, size
@@ -71,9 +74,9 @@ def owners(writers: Iterable[WritingContainer]) -> list[str]:
 
 
 async def plan_copies(
-    parts: Sequence[BackupPart], writers: Sequence[WritingContainer], cluster: Cluster, snapshot: Snapshot
+    parts: Sequence[BackupPart], writers: Sequence[WritingContainer], file: str, cluster: Cluster, snapshot: Snapshot
 ) -> tuple[NodeCopy, ...]:
-    """Asks each node for room. Raises ``BadCommand`` if one of ``writers`` could not be paused."""
+    """Asks each node for room, which ``file`` may need too. Raises ``BadCommand`` if a writer could not be paused."""
     copies = []
     for node_id in _nodes(parts, writers):
         sources = [part.measurement for part in parts if part.node == node_id]
@@ -85,14 +88,16 @@ async def plan_copies(
             copies.append(NodeCopy(node_id, obstacle=str(error).rstrip(".")))
             continue
         await copier.close()
-        space = copier.space
         if not sources:
             continue
+        space = copier.space
+        if file != PIPE:
+            space = space.beside(os.path.dirname(file), sum(part.measurement.stream_bytes for part in parts))
         if space.fits(sources):
             total = sum(source.bytes for source in sources)
             copies.append(NodeCopy(node_id, space.seconds(sources), total, all(space.clones)))
         else:
-            copies.append(NodeCopy(node_id, obstacle=_lack_of_room(copier, parts, node_id)))
+            copies.append(NodeCopy(node_id, obstacle=_lack_of_room(copier.node, space, sources)))
     return tuple(copies)
 
 
@@ -108,11 +113,11 @@ async def _start_copier(
     return await Copier.start(await cluster.engine_at(node_id), snapshot.node_name(node_id), sources, ids)
 
 
-def _lack_of_room(copier: Copier, parts: Sequence[BackupPart], node_id: str) -> str:
-    needed = copier.space.needed([part.measurement for part in parts if part.node == node_id])
-    if needed <= copier.space.free:
-        return f"{copier.node} has too few free inodes for a copy"
-    return f"{copier.node} has no room for a copy ({size(needed)} needed, {size(copier.space.free)} free)"
+def _lack_of_room(node: str, space: CopySpace, sources: Sequence[Measurement]) -> str:
+    needed = space.needed(sources)
+    if needed <= space.free:
+        return f"{node} has too few free inodes for a copy"
+    return f"{node} has no room for a copy ({size(needed)} needed, {size(space.free)} available)"
 
 
 class NodeCopies:
@@ -130,7 +135,7 @@ class NodeCopies:
         self._places = places
         self._pauses = pauses
         self._copiers: dict[str, Copier] = {}
-        self._copied: set[str] = set()
+        self._with_copy: set[str] = set()
         """The nodes that have made their copy, or are to make it."""
         self._secured: set[str] = set()
         """The nodes whose data is copied or read, and known to be unchanged."""
@@ -147,15 +152,15 @@ class NodeCopies:
     @property
     def parts_in_place(self) -> int:
         """How many leading parts must be read before the writers go on."""
-        numbers = (number for number, part in enumerate(self._parts, 1) if part.node not in self._copied)
+        numbers = (number for number, part in enumerate(self._parts, 1) if part.node not in self._with_copy)
         return max(numbers, default=0)
 
     async def prepare(self, planned: Sequence[NodeCopy], planned_writers: Sequence[WritingContainer]) -> None:
         """Starts the copiers, which end with the run's resources."""
-        self._copied = {copy.node for copy in planned if not copy.obstacle}
+        self._with_copy = {copy.node for copy in planned if not copy.obstacle}
         if self._pauses:
             await self._find_writers(planned_writers)
-        for node_id in _nodes(self._parts, self.writers) if self._pauses else sorted(self._copied):
+        for node_id in _nodes(self._parts, self.writers) if self._pauses else sorted(self._with_copy):
             with self._falling_back(node_id):
                 await self._prepare_node(node_id)
 
@@ -173,8 +178,9 @@ class NodeCopies:
         self._run.resources.push_async_callback(copier.close)
         self._copiers[node_id] = copier
         sources = [part.measurement for part in self._parts if part.node == node_id]
-        if node_id in self._copied and not copier.space.fits(sources):
-            raise BackendError(f"{_lack_of_room(copier, self._parts, node_id)}, although it had when this was planned.")
+        if node_id in self._with_copy and not copier.space.fits(sources):
+            lack = _lack_of_room(copier.node, copier.space, sources)
+            raise BackendError(f"{lack}, although it had when this was planned.")
 
     async def pause(self) -> None:
         """No node copies before all have paused, so that the copies are of one moment."""
@@ -189,11 +195,11 @@ class NodeCopies:
 
     async def _copy_on(self, node_id: str) -> None:
         copier = self._copiers[node_id]
-        if not self._pauses and node_id not in self._copied:
+        if not self._pauses and node_id not in self._with_copy:
             return
         with self._falling_back(node_id):
             await copier.remember_files()
-            if node_id in self._copied:
+            if node_id in self._with_copy:
                 await copier.copy()
                 await self._secure(node_id)
 
@@ -214,13 +220,13 @@ class NodeCopies:
         """Returns the copy of a part, or else the part itself. Call ``finish_part`` after reading it."""
         cluster = self._run.cluster
         name = part.name
-        if part.node in self._copied:
+        if part.node in self._with_copy:
             name = await self._copiers[part.node].copy_of(self._neighbours(part).index(part))
         return NodeData(await cluster.engine_at(part.node), name, cluster.snapshot.node_name(part.node))
 
     async def finish_part(self, part: BackupPart) -> None:
         is_last_on_node = part == self._neighbours(part)[-1]
-        if part.node in self._copied:
+        if part.node in self._with_copy:
             await self._copiers[part.node].check_kept()
         elif self._pauses and is_last_on_node:
             await self._secure(part.node)
@@ -250,5 +256,5 @@ class NodeCopies:
         except BackendError as error:
             if self._pauses:
                 raise
-            self._copied.discard(node_id)
+            self._with_copy.discard(node_id)
             self._run.warn(f"{error} The writers stayed stopped for the whole transfer instead.")

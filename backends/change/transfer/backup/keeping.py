@@ -13,7 +13,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.transfer.archive.earlier import read_earlier
 from backends.change.transfer.archive.files import PIPE, reading, resolved
-from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.archive.manifest import Manifest, as_file_name
 from backends.change.transfer.archive.members import Contents
 from backends.change.transfer.archive.tar import BadArchive
 from backends.change.transfer.archive.verifying import verify_file
@@ -53,7 +53,7 @@ def target_of(request: Backup, env: CommandEnvironment) -> tuple[str, str]:
 
 
 def _stem(name: str) -> str:
-    return re.sub(r"^\W|[^\w.@-]", "_", name.lstrip("/"), flags=re.ASCII)[:200]
+    return as_file_name(name)[:200]
 
 
 def _new_path(request: Backup, directory: str) -> str:
@@ -86,7 +86,6 @@ def _entries(directory: str) -> list[os.DirEntry[str]]:
 
 
 async def _is_same_series(path: str, request: Backup, new: Manifest) -> bool:
-    """Another swarm may have a stack of the same name, and write to the same network mount."""
     try:
         with reading(path) as archive:
             old = await archive.begin()
@@ -94,8 +93,7 @@ async def _is_same_series(path: str, request: Backup, new: Manifest) -> bool:
         return False
     if request.options.text("from") and {part.node for part in old.parts} != {part.node for part in new.parts}:
         return False
-    is_same_cluster = not set(old.nodes.items()).isdisjoint(new.nodes.items())
-    return is_same_cluster and (old.kind, old.name) == (new.kind, new.name)
+    return old.is_from_same_swarm(new) and (old.kind, old.name) == (new.kind, new.name)
 
 
 async def verify_new(file: str) -> None:

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.reaching import reach
 from backends.change.steps import inspect
+from backends.change.transfer.container_commands import run_in
 from backends.change.transfer.users import DataUsers, Place, active_containers, owner_name
 from backends.model import Container, Service, Snapshot
-from backends.model.api import Engine, ExecRequest
+from backends.model.api import Engine
 from backends.nodes.cluster_api import Cluster
 from backends.state.secrets import service_secrets
 from backends.util.errors import BackendError
@@ -22,8 +21,8 @@ from backends.util.together import together
 from backends.util.wording import duration, listing, shortened
 
 LABEL = "dnet-tui.backup.before"
-#: Bytes of a command's output that are kept for an error, and the characters that it shows.
-_KEPT, _SHOWN = 64 << 10, 300
+#: Characters of a command's output that an error shows.
+_SHOWN = 300
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -86,7 +85,7 @@ async def _run_command(run: ProcedureRun, command: LabelCommand) -> None:
     subject = f"The command of {command.planned.owner} ({LABEL})"
     try:
         async with asyncio.timeout(run.time_limit):
-            code, output = await _execute(engine, command)
+            code, output = await run_in(engine, command.container.id, command.text)
     except TimeoutError:
         message = f"{subject} has not ended after {duration(run.time_limit or 0)}, and may still be running."
         raise BackendError(message, hint="Allow more time with --wait-timeout.") from None
@@ -97,28 +96,6 @@ async def _run_command(run: ProcedureRun, command: LabelCommand) -> None:
         masked = await _masked(output, engine, command.container, run.cluster.snapshot)
         last_lines = shortened(" ".join(" ".join(masked.strip().splitlines()[-3:]).split()), _SHOWN)
         raise BackendError(f"{subject} exited with {code}{': ' if last_lines else ''}{last_lines}")
-
-
-async def _execute(engine: Engine, command: LabelCommand) -> tuple[int, str]:
-    """Returns the exit code, and the end of the output."""
-    request = ExecRequest(arguments(command.text), tty=False, stdin=False)
-    output = b""
-    session = await engine.exec(command.container.id, request)
-    try:
-        while chunk := await session.read():
-            output = (output + chunk)[-_KEPT:]
-        return await session.wait(), output.decode(errors="replace")
-    finally:
-        await session.close()
-
-
-def arguments(text: str) -> tuple[str, ...]:
-    """As in a Dockerfile, a JSON array needs no shell."""
-    with contextlib.suppress(ValueError, RecursionError):
-        words = json.loads(text)
-        if words and isinstance(words, list) and all(isinstance(word, str) for word in words):
-            return tuple(words)
-    return ("sh", "-c", text)
 
 
 async def _masked(text: str, engine: Engine, container: Container, snapshot: Snapshot) -> str:

@@ -9,11 +9,13 @@ from msgspec.structs import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import OptionSet
+from backends.change.service.check import checked_service
 from backends.change.stack.revisions import references
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
+from backends.change.transfer.backup.service_copies import mounted_among
 from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import STACK_LABEL
-from backends.model.spec import Spec, nested
+from backends.model.spec import nested
 from backends.nodes.volumes.script import STAGING_PREFIX
 from backends.util.wording import listing
 
@@ -26,7 +28,7 @@ def narrowed(manifest: Manifest, options: OptionSet) -> RestoreScope:
     paths: dict[str, str] = {}
     if names := options.values("service"):
         manifest = _of_services(manifest, [_named("service", name, manifest.services, prefixes) for name in names])
-        paths = _inner_paths(manifest.parts, _mounted_paths(manifest.services))
+        paths = _inner_paths(manifest.parts, _mounted_names(manifest))
     if names := options.values("volume"):
         known = {each.name for part in manifest.parts for each in (part, *part.inner)}
         wanted = {_named("volume", name.rstrip("/"), known, prefixes) for name in names}
@@ -62,9 +64,10 @@ def _of_services(manifest: Manifest, names: Collection[str]) -> Manifest:
     )
 
 
-def _mounted_paths(specs: Mapping[str, Spec]) -> set[str]:
-    mounts = (each for spec in specs.values() for each in nested(spec, "TaskTemplate", "ContainerSpec", "Mounts") or ())
-    return {posixpath.normpath(mount.get("Source") or ".") for mount in mounts}
+def _mounted_names(manifest: Manifest) -> set[str]:
+    saved = [each.name for part in manifest.parts for each in (part, *part.inner)]
+    services = [checked_service(spec).service for spec in manifest.services.values()]
+    return {name for service in services for mount in service.mounts for name in mounted_among(saved, mount, service)}
 
 
 def _inner_paths(parts: Sequence[BackupPart], wanted: Collection[str]) -> dict[str, str]:

@@ -30,8 +30,8 @@ from backends.change.transfer.archive.files import PIPE, reading, resolved_backu
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.backup import beside, objects
-from backends.change.transfer.backup.keeping_old import OldCopyPlanner, earlier_facts, names_old_copy, read_old_copies
 from backends.change.transfer.backup.narrowing import narrowed
+from backends.change.transfer.backup.old_copy_plan import OldCopyPlanner, earlier_facts, names_old_copy, read_old_copies
 from backends.change.transfer.backup.placing import Placing
 from backends.change.transfer.backup.restoring import RestoreState, RestoreTarget, marked_names
 from backends.change.transfer.backup.selection import check_outside, read_nodes, read_tasks, users_of

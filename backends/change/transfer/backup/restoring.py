@@ -7,7 +7,7 @@ stopped. Until then the restore can be undone. Afterwards it can be finished wit
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterable
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -23,7 +23,7 @@ from backends.change.service.stopping import is_stopped, stopped
 from backends.change.stack import history
 from backends.change.stack.revisions import RevisionStatus
 from backends.change.steps import ApiCall, list_objects, segment
-from backends.change.transfer.archive.files import reading
+from backends.change.transfer.archive.files import reopened
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.backup.subtree import SubtreeFilter
@@ -117,9 +117,7 @@ async def _stage_all(run: ProcedureRun[RestoreState]) -> None:
     if request.scope.old_copies:
         staged = await _stage_old_copies(run, request.scope)
     else:
-        with contextlib.nullcontext(request.pipe) if request.pipe else reading(request.file) as archive:
-            if not request.pipe and await archive.begin() != request.manifest:
-                raise BackendError(f"{request.file} has changed since this was planned.")
+        async with reopened(request.file, request.pipe, request.manifest) as archive:
             staged = await _stage_archive(run, archive, request.manifest, request.scope)
     for target in run.state.targets:
         run.progress(f"verifying {target.place.name}")
@@ -219,17 +217,20 @@ async def _mark_copies(run: ProcedureRun[RestoreState]) -> None:
 
 
 async def _start_restored(run: ProcedureRun[RestoreState]) -> str:
-    kept = _kept([each.old_copy for each in run.state.targets if each.old_copy and each.path not in run.state.unkept])
+    kept = _kept(run.state)
     await start_in_order(run, run.state.users, run.state.depends_on, f"The data is restored{kept}.")
     return f"{run.state.name} restored{kept}"
 
 
-def _kept(copies: Sequence[OldCopy]) -> str:
+def _kept(state: RestoreState) -> str:
+    """The name of the group would also stand for an incomplete copy."""
+    copies = [target.old_copy for target in state.targets if target.old_copy and target.path not in state.unkept]
     if not copies:
         return ""
-    names = listing(sorted({copy.name for copy in copies}))
-    back = command_line("dnet-tui restore", copies[0].group)
-    return f". The replaced data is kept in {names}; to bring it back, run {back}"
+    text = f". The replaced data is kept in {listing(sorted({copy.name for copy in copies}))}"
+    if state.unkept:
+        return text
+    return f"{text}; to bring it back, run {command_line('dnet-tui restore', copies[0].group)}"
 
 
 async def _data(run: ProcedureRun[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:

@@ -9,9 +9,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureRun
 from backends.change.steps import ApiCall, inspect, segment
+from backends.change.transfer.container_commands import run_in
 from backends.change.transfer.rehearsal.state import RehearsalState, TrialService
 from backends.model import Key, Kind, Task
-from backends.model.api import ExecRequest, LogOptions
+from backends.model.api import LogOptions
 from backends.model.spec import nested
 from backends.nodes.relay.leftovers import tasks_of
 from backends.util.errors import BackendError, NotFound
@@ -23,7 +24,7 @@ from backends.util.wording import duration, exit_text, listing, shortened
 STEADY = 10.0
 _POLL = 0.5
 #: How much of a log or of a check's output is shown.
-_LINES, _LINE_LENGTH, _OUTPUT_BYTES = 10, 300, 64 << 10
+_LINES, _LINE_LENGTH = 10, 300
 
 
 class Trial:
@@ -64,21 +65,15 @@ class Trial:
     async def check(self, name: str, command: str) -> None:
         self._run.progress(f"running the check in {name}")
         engine = await self._run.cluster.engine_at(self._services[name].node)
-        request = ExecRequest(("sh", "-c", command), tty=False, stdin=False, internal=True)
-        output = b""
+        output = ""
         try:
             async with asyncio.timeout(self._run.time_limit):
-                session = await engine.exec(self._tasks[name].container_id, request)
-                async with contextlib.AsyncExitStack() as stack:
-                    stack.push_async_callback(session.close)
-                    while data := await session.read():
-                        output = (output + data)[-_OUTPUT_BYTES:]
-                    code = await session.wait()
+                code, output = await run_in(engine, self._tasks[name].container_id, command, internal=True)
             problem = f"failed with {exit_text(code)}" if code else ""
         except TimeoutError:
             problem = f"did not end within {duration(self._run.time_limit or 0)} (--wait-timeout)"
         if problem:
-            self._show("check", output.decode(errors="replace").splitlines())
+            self._show("check", output.splitlines())
             shown = shortened(self._masked([command])[0], 80)
             raise BackendError(f"the check in {name} {problem}: {shown}")
 

@@ -11,7 +11,7 @@ from backends.change.run.executor import Step
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import Halted, ProcedureRun, ProcedureSteps
 from backends.change.steps import inspect
-from backends.change.transfer.archive.files import reading
+from backends.change.transfer.archive.files import reopened
 from backends.change.transfer.archive.members import MemberScanner, SavedFile
 from backends.change.transfer.rehearsal import choosing, proving, removing
 from backends.change.transfer.rehearsal.state import RehearsalState, TrialVolume
@@ -76,9 +76,7 @@ def _time(seconds: float) -> str:
 async def _fill_volumes(run: ProcedureRun[RehearsalState], request: Restore) -> None:
     volumes = {volume.part: volume for volume in run.state.volumes}
     assert request.manifest is not None
-    with contextlib.nullcontext(request.pipe) if request.pipe else reading(request.file) as archive:
-        if not request.pipe and await archive.begin() != request.manifest:
-            raise BackendError(f"{request.file} has changed since this was planned.")
+    async with reopened(request.file, request.pipe, request.manifest) as archive:
         for part in request.manifest.parts:
             if volume := volumes.get(part.path):
                 chunks = archive.part(part.path, MemberScanner(part.path, partial(_refuse_link, volume)))

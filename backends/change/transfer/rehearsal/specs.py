@@ -9,7 +9,7 @@ from backends.change.service.check import checked_service
 from backends.change.stack.revisions import reference_key, references
 from backends.change.steps import Recorder, list_objects
 from backends.change.transfer.archive.manifest import Manifest
-from backends.change.transfer.backup import copies
+from backends.change.transfer.backup import service_copies
 from backends.model import Node
 from backends.model.rehearsal import REHEARSAL_LABEL, REHEARSAL_PREFIX
 from backends.model.relay import HELPER
@@ -19,7 +19,7 @@ from backends.util.quoting import command_line
 
 _KEPT = (
     *("Image", "Command", "Args", "Env", "Hostname", "Dir", "User", "Groups", "TTY", "OpenStdin", "ReadOnly", "Init"),
-    *("Healthcheck", "Secrets", "Configs", "Sysctls", "Ulimits", "CapabilityDrop"),
+    *("Healthcheck", "Secrets", "Configs", "Sysctls", "Ulimits", "CapabilityDrop", "DNSConfig"),
 )
 #: Docker's default capabilities, which a spec may add again after dropping all, and two that databases ask for.
 _KEPT_CAPABILITIES = (
@@ -31,20 +31,20 @@ _KEPT_NETWORK_OPTIONS = ("encrypted", "com.docker.network.driver.mtu")
 _OPT_OUTS = {"traefik.enable": "false", "com.centurylinklabs.watchtower.enable": "false"}
 
 
-def _renaming(token: str) -> copies.Renaming:
-    return copies.Renaming("", f"{REHEARSAL_PREFIX}{token}")
+def _renaming(token: str) -> service_copies.Renaming:
+    return service_copies.Renaming("", f"{REHEARSAL_PREFIX}{token}")
 
 
 def network(token: str, manifest: Manifest) -> Spec:
     saved = (item for body in manifest.networks.values() for item in (body.get("Options") or {}).items())
     options = {key: value for key, value in saved if key in _KEPT_NETWORK_OPTIONS}
-    return {**copies.network_body(_renaming(token)), "Labels": {REHEARSAL_LABEL: token}, "Options": options}
+    return {**service_copies.network_body(_renaming(token)), "Labels": {REHEARSAL_LABEL: token}, "Options": options}
 
 
 def isolated(spec: Spec, name: str, token: str, node: Node, mounts: list[Spec], slot: int) -> Spec:
     """Returns the spec of the copy ``name``, which runs once, in the place of the original's replica ``slot``."""
     service = checked_service(spec).service
-    template = copies.copy_of(spec, _renaming(token), restored=()).spec["TaskTemplate"]
+    template = service_copies.copy_of(spec, _renaming(token), restored=()).spec["TaskTemplate"]
     original = template["ContainerSpec"]
     container = {field: original[field] for field in _KEPT if field in original}
     added = original.get("CapabilityAdd") or ()
@@ -54,8 +54,6 @@ def isolated(spec: Spec, name: str, token: str, node: Node, mounts: list[Spec], 
         "Env": [expanded(text, service, slot, node) for text in original.get("Env") or ()],
         "Mounts": mounts,
         "CapabilityAdd": [each for each in added if each.upper().removeprefix("CAP_") in _KEPT_CAPABILITIES],
-        # Otherwise, an engine before 26 passes queries on to a resolver that listens on the node's loopback address.
-        "DNSConfig": {"Nameservers": ["127.0.0.1"]},
         "StopSignal": "SIGKILL",
         "OomScoreAdj": 1000,
     }

@@ -195,6 +195,11 @@ async def test_a_directory_stands_for_its_newest_backup(tmp_path: Path) -> None:
         with pytest.raises(BadCommand, match=f"newest file .*{name} is not a dnet-tui backup"):
             await newest()
         (tmp_path / name).unlink()
+    # WHEN another swarm has saved the same volume there, THEN the user must choose
+    nodes = {id: replace(node, hostname="staging") for id, node in MANIFEST.nodes.items()}
+    await save(tmp_path / "c.tar", replace(MANIFEST, nodes=nodes))
+    with pytest.raises(BadCommand, match="several things"):
+        await newest()
     # WHEN there are backups of several things, THEN the user must choose
     await save(tmp_path / "c.tar", replace(MANIFEST, name="web"))
     with pytest.raises(BadCommand, match="several things") as raised:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import shutil
 import tarfile
 
 import pytest
@@ -10,8 +11,9 @@ import pytest
 from backends.change.effects import RiskLevel
 from backends.change.transfer.backup import health_gaps, label_commands
 from backends.change.transfer.backup.label_commands import LABEL
+from backends.change.transfer.container_commands import arguments
 from backends.demo import container_ops
-from backends.demo.handlers.copier import CopierProgram
+from backends.demo.handlers.copier import DISK_SIZE, CopierProgram
 from backends.nodes.volumes.copier import CopySpace
 from backends.nodes.volumes.measurement import Measurement
 from backends.util.errors import Unreachable
@@ -124,6 +126,16 @@ async def test_the_writers_of_shared_storage_wait_for_the_node_that_reads_it(swa
     swarm.when("reading files", lambda: seen.extend(paused(swarm)))
     await swarm.do(f"backup --pause on-{HOME} {file}")
     assert (seen, paused(swarm)) == ([f"on-{HOME}", f"on-{OTHER}"], [])
+
+
+@pytest.mark.parametrize(("total", "has_room"), [(DISK_SIZE, False), (DISK_SIZE + 4096, True)])
+async def test_the_file_takes_room_from_a_copy_on_the_same_disk(swarm, file, monkeypatch, total, has_room):
+    await swarm.create_db()
+    swarm.write({"table": bytes(1 << 20)})
+    free = swarm.world.hosts[HOME].free_bytes = (256 << 20) + (3 << 19)
+    usage = shutil.disk_usage(file.parent)._replace(total=total, free=free)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    assert ("no room" not in str((await swarm.plan(f"backup db {file}")).plan.cautions)) is has_room
 
 
 async def test_a_pause_is_never_longer_than_planned_for_lack_of_room(swarm, file):
@@ -258,11 +270,11 @@ async def test_a_failed_transfer_does_not_start_what_the_user_has_stopped_since(
 
 def test_a_copy_leaves_room_for_the_services():
     data = [Measurement(exists=True, bytes=10 << 30, entries=100)]
-    assert not CopySpace(11 << 30, None, (False,)).fits(data)
-    assert CopySpace(12 << 30, None, (False,)).fits(data)
-    assert not CopySpace(12 << 30, 100, (False,)).fits(data)
-    assert CopySpace(2 << 30, None, (True,)).fits(data)
-    assert CopySpace(2 << 30, None, (True,)).seconds(data) < 2
+    assert not CopySpace(0, 11 << 30, None, (False,)).fits(data)
+    assert CopySpace(0, 12 << 30, None, (False,)).fits(data)
+    assert not CopySpace(0, 12 << 30, 100, (False,)).fits(data)
+    assert CopySpace(0, 2 << 30, None, (True,)).fits(data)
+    assert CopySpace(0, 2 << 30, None, (True,)).seconds(data) < 2
 
 
 @pytest.mark.parametrize("method", ["--pause", "--live", ""])
@@ -283,7 +295,7 @@ async def test_what_a_command_writes_is_in_the_backup(swarm, file, monkeypatch):
         return 0, ""
 
     await swarm.create_db(f"--label {LABEL}=save")
-    monkeypatch.setattr(label_commands, "_execute", execute)
+    monkeypatch.setattr(label_commands, "run_in", execute)
     await swarm.do(f"backup --pause db {file}")
     assert saved(file) == NEW
     assert (await swarm.plan(f"restore {file}")).compiled.request.manifest.parts[0].size == len(NEW["table"])
@@ -304,8 +316,8 @@ async def test_the_plan_warns_of_a_command_that_cannot_run(swarm, file):
 
 
 def test_a_json_array_needs_no_shell():
-    assert label_commands.arguments('["redis-cli", "save"]') == ("redis-cli", "save")
-    assert label_commands.arguments("[ -e x ] && save") == ("sh", "-c", "[ -e x ] && save")
+    assert arguments('["redis-cli", "save"]') == ("redis-cli", "save")
+    assert arguments("[ -e x ] && save") == ("sh", "-c", "[ -e x ] && save")
 
 
 async def test_a_volume_is_backed_up_without_an_unrelated_node(swarm, file, monkeypatch):

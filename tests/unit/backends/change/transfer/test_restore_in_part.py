@@ -12,7 +12,9 @@ import pytest
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.request import render
-from backends.change.transfer.backup.copies import Renaming, copy_of
+from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
+from backends.change.transfer.backup.narrowing import narrowed
+from backends.change.transfer.backup.service_copies import Renaming, copy_of
 from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.restore_scope import Subtree
 from backends.change.volume.verbs import prune_exemption
@@ -26,7 +28,7 @@ from backends.state.data.stores import store
 from backends.util.errors import BackendError
 from tests.applying import apply
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, Killed
+from tests.unit.backends.change.small_swarm import HOME, NFS, SHARED, Killed
 
 swarm = small_swarm.swarm
 SAVED = {"a/one": b"saved", "a/two": b"saved", "b": b"saved"}
@@ -211,6 +213,41 @@ async def test_the_replaced_data_survives_an_interruption_before_it_is_kept(swar
         assert (result.ok, [*swarm.world.hosts[HOME].staged.values()]) == (False, [("swapped", TODAY)])
         assert "to bring it back" not in result.text
     assert (data(swarm), swarm.nodes("shop_web")) == ([TODAY, SAVED], [HOME])
+
+
+async def test_an_old_copy_that_was_not_filled_is_not_restored(swarm, file):
+    async def retire(data, id, volume, retire=NodeData.retire):
+        if data.source == "shop_files":
+            raise StepFailed("The disk is full.")
+        await retire(data, id, volume)
+
+    prepared = await swarm.plan(f"restore --data-only {file}")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(NodeData, "retire", retire)
+        assert "to bring it back" not in (await swarm.run(prepared)).text
+    swarm.write({}, name=old_copies(swarm)[0])
+    assert "is empty, although" in await swarm.refusal(render(prepared.plan.undo.request).removeprefix("dnet-tui "))
+
+
+async def test_an_undo_does_not_replace_a_shared_volume_with_a_local_one(swarm):
+    swarm.write(SAVED, name="files", options=NFS)
+    await swarm.create("web", SHARED)
+    await swarm.do(f"backup --live web {swarm.folder}/web.tar")
+    await swarm.do(f"restore --data-only {swarm.folder}/web.tar")
+    undo = f"restore {old_copies(swarm)[0]}"
+    assert (await swarm.plan(undo)).compiled.request.manifest.parts[0].options == NFS
+    swarm.scale("web", 0)
+    del swarm.world.hosts[HOME].volumes["files"]
+    assert "The shared volume files is gone" in await swarm.refusal(undo)
+
+
+def test_a_service_with_a_templated_path_gets_only_that_of_an_outer_one():
+    inner = BackupPart(path="binds/x", kind="bind", name="/srv/data/app", node="n", users=("app",))
+    outer = BackupPart(path="binds/srv", kind="bind", name="/srv/data", node="n", users=("app", "b"), inner=(inner,))
+    mount = {"Type": "bind", "Source": "/srv/data/{{.Service.Name}}", "Target": "/a"}
+    spec = {"Name": "app", "TaskTemplate": {"ContainerSpec": {"Image": "nginx", "Mounts": [mount]}}}
+    manifest = Manifest(kind="stack", name="s", nodes={"n": SavedNode("n")}, parts=(outer,), services={"app": spec})
+    assert narrowed(manifest, parse_line("dnet-tui restore --service app f").options).path_in(outer) == "app"
 
 
 async def stream(step):

@@ -19,11 +19,12 @@ from backends.change.transfer.backup.narrowing import checked_path
 from backends.change.transfer.backup.selection import read_nodes
 from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import Snapshot, Volume
+from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.volumes.data import NodeData
+from backends.nodes.volumes.data import MissingData, NodeData
 from backends.nodes.volumes.measurement import Measurement, estimate_seconds, obstacle
 from backends.state.data.old_copies import OldCopy, is_old_name, old_copy, old_name
-from backends.state.data.stores import store
+from backends.state.data.stores import DataStore, store
 from backends.util.quoting import command_line
 from backends.util.wording import duration, listing, plural, size
 
@@ -99,8 +100,13 @@ async def read_old_copies(name: str, inspector: Inspector, cluster: Cluster) -> 
     subtrees = {}
     for number, (volume, copy) in enumerate(matches):
         node = snapshot.node_name(volume.node_id)
-        measured = await NodeData(await cluster.engine_at(volume.node_id), volume.name, node).measure()
+        engine = await cluster.engine_at(volume.node_id)
+        measured = await NodeData(engine, volume.name, node).measure()
+        if copy.size and not measured.entries:
+            message = f"{volume.name} on {node} is empty, although it should have {size(copy.size)}"
+            raise refuse(message, "FILE", "see dnet-tui recover, or the error of the restore that made it")
         data = store(snapshot, copy.original)
+        definition = await _definition(NodeData(engine, copy.original, node), data)
         try:
             part = BackupPart(
                 path=f"volumes/{number}",
@@ -113,6 +119,9 @@ async def read_old_copies(name: str, inspector: Inspector, cluster: Cluster) -> 
                 entries=measured.entries,
                 is_file=copy.is_file,
                 remap=measured.remap,
+                driver=definition.get("Driver", "local"),
+                options=definition.get("DriverOpts", {}),
+                labels=definition.get("Labels", {}),
             )
         except ValueError as error:
             raise refuse(f"The labels of {volume.name} are invalid: {error}", "FILE") from error
@@ -126,6 +135,18 @@ async def read_old_copies(name: str, inspector: Inspector, cluster: Cluster) -> 
     created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(matches[0][1].replaced))
     manifest = Manifest(kind="volume", name=subject, created=created, nodes=nodes, parts=tuple(parts))
     return RestoreScope(manifest=manifest, has_specs=False, subtrees=subtrees, old_copies=sources)
+
+
+async def _definition(original: NodeData, data: DataStore) -> Spec:
+    """Without its driver and options, a missing shared volume would be created as a local one."""
+    try:
+        return await original.definition()
+    except MissingData:
+        if data.sharing == "shared":
+            raise refuse(
+                f"The shared volume {data.name} is gone from {original.node}", "FILE", "create it again"
+            ) from None
+        return {}
 
 
 async def _find(name: str, inspector: Inspector, cluster: Cluster) -> list[tuple[Volume, OldCopy]]:

@@ -76,6 +76,8 @@ def copy_of(spec: Spec, renaming: Renaming, restored: Collection[str], files: Co
     ]
     if (result["TaskTemplate"].get("Resources") or {}).pop("Reservations", None):
         left_out.append("reservations")
+    # Otherwise, an engine before 26 passes queries on to a resolver that listens on the node's loopback address.
+    container["DNSConfig"] = {"Nameservers": ["127.0.0.1"]}
     # A program may look for its data under its host name, as RabbitMQ does.
     assign(container, "Hostname", _SERVICE_NAME.sub(service.name, container.get("Hostname") or ""))
     assign(container, "Env", [_SERVICE_NAME.sub(service.name, text) for text in container.get("Env") or ()])
@@ -88,7 +90,7 @@ def _replace_mounts(
     mounts = []
     for raw, mount in zip(container.get("Mounts") or (), service.mounts, strict=True):
         name = store_name(mount, service)
-        has_data = _is_restored(mount, service, restored) and name not in files
+        has_data = bool(mounted_among(restored, mount, service)) and name not in files
         if mount.type in ("tmpfs", "image"):
             mounts.append(raw)
         elif mount.type == "volume" and not mount.source:
@@ -111,10 +113,11 @@ def _source(mount: MountSpec, service: Service) -> str:
     )
 
 
-def _is_restored(mount: MountSpec, service: Service, restored: Collection[str]) -> bool:
+def mounted_among(names: Collection[str], mount: MountSpec, service: Service) -> list[str]:
+    """Returns the volumes or host paths that a mount stands for in any of the service's tasks."""
     source = posixpath.normpath(_source(mount, service))
-    pattern = ".+".join(map(re.escape, re.split(r"\{\{.*?\}\}", source)))
-    return any(re.fullmatch(pattern, name) for name in restored)
+    pattern = "[^/]+".join(map(re.escape, re.split(r"\{\{.*?\}\}", source)))
+    return [name for name in names if re.fullmatch(pattern, name)]
 
 
 def _local_mount(raw: Spec, source: str, renaming: Renaming) -> Spec:
