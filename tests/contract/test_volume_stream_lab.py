@@ -469,6 +469,37 @@ async def test_replaced_data_is_kept_exactly(ends: list[End], place: str) -> Non
 
 
 @slow
+async def test_a_file_that_appears_while_its_path_is_added_is_not_lost(ends: list[End]) -> None:
+    end = ends[1]
+    data = NodeData(end.engine, f"{end.path}/a", end.node.name, path="new")
+    await data.stage("id", archive("data/", "data/new"))
+    await data.verify("id")
+    end.sh("echo theirs >a/new")
+    await data.swap("id", adds=True)
+    await data.commit("id")
+    assert end.sh("ls -A a; cat a/new.~1~").split() == ["new", "new.~1~", "theirs"]
+
+
+@slow
+async def test_an_old_copy_cannot_be_read_until_it_is_complete(
+    ends: list[End], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    end = ends[1]
+    end.sh(f"docker volume create {end.name}; echo old >a/file")
+    data = end.at("a")
+    await data.stage("id", archive("data/", "data/new"), replace=True)
+    await data.verify("id")
+    await data.swap("id", hold=True)
+    with monkeypatch.context() as patch, pytest.raises(container.StepFailed):
+        patch.setattr("backends.nodes.volumes.script.SCRIPT", "sync() { fail killed; }" + SCRIPT)
+        await data.retire("id", end.name)
+    with pytest.raises(BackendError, match="only a part of it"):
+        await anext(end.volume().read())
+    await data.retire("id", end.name)
+    assert b"data/file" in b"".join([chunk async for chunk in end.volume().read()])
+
+
+@slow
 @pytest.mark.parametrize("path", ["d/e/f", "g"])
 async def test_a_path_is_replaced_alone_however_often_it_is_killed(
     ends: list[End], path: str, monkeypatch: pytest.MonkeyPatch

@@ -165,6 +165,17 @@ async def test_a_volume_is_backed_up_into_a_directory_and_restored(tmp_path: Pat
             await s.see("● done")
             assert len(backups(f"{tmp_path}/registry-cache-")) == 1
             await s.pilot.press("escape")
+        # WHEN the old copy is chosen, or typed as the file, THEN the plan brings it back
+        await s.line("volumes cache.old")
+        await s.see("replaced by a")
+        await s.pilot.press("ctrl+p", *"undo", "enter")
+        await s.see("from the old copy")
+        await s.pilot.press("escape")
+        (name,) = {each.name for each in s.app.workspace.cluster.snapshot.volumes.values() if ".old-" in each.name}
+        await s.line("restore")
+        await s.see("complete the path")
+        await s.pilot.press(*name, "enter")
+        await s.see("from the old copy")
 
 
 def submitted(s, monkeypatch) -> list[str]:
@@ -201,6 +212,11 @@ async def test_each_choice_in_a_backup_becomes_its_command(monkeypatch) -> None:
         await s.see("All checksums match")
         await s.pilot.press("a", *"copy")
         assert s.app.workspace.command.text.endswith("--as copy")
+        await s.pilot.press("escape")
+        await s.line(f"restore {RELEASED}")
+        await s.see("All checksums match")
+        await s.pilot.press("down", "c", *"psql -l")
+        assert s.app.workspace.command.text.endswith("--check shop_db='psql -l'")
 
 
 async def test_a_damaged_backup_cannot_be_restored(tmp_path: Path, monkeypatch) -> None:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from functools import partial
 
 from backends.model import Key, Kind, Service, Snapshot
-from tui.actions.handlers import Prompts, needs_manager, program_command
-from tui.actions.spec import ActionContext, ActionSpec, Applies
+from backends.state.data.old_copies import old_copy
+from backends.util.quoting import command_line
+from tui.actions.handlers import ChangeHandler, Prompts, needs_manager, program_command
+from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
 from tui.views.details.data import data_of, store_named
 
 
@@ -32,6 +34,15 @@ def _can_back_up(context: ActionContext) -> Applies:
     if key.kind is Kind.SERVICE and key.id in snapshot.services and not data_of(snapshot.services[key.id], snapshot):
         return "it has no named volume or writable bind mount"
     return True
+
+
+def _is_old_copy(context: ActionContext) -> Applies:
+    return True if old_copy(context.snapshot.volumes.get(context.targets[0].id)) else "no restore has kept it"
+
+
+def _bring_back(context: ActionContext) -> ChangeLines:
+    key = context.targets[0]
+    return ChangeLines((command_line("dnet-tui restore", context.snapshot.volumes[key.id].name),), (key,))
 
 
 _data = partial(ActionSpec, changes=True, low_priority=True)
@@ -65,8 +76,17 @@ DATA: tuple[ActionSpec, ...] = (
         group="Program",
         verb="restore",
         arguments="[FILE]",
-        synonyms="backup archive import recover tar data verify rehearse",
+        synonyms="backup archive import recover tar data verify rehearse test",
         run=Prompts("restore"),
+    ),
+    _data(
+        id="data.bring-back",
+        title="bring back",
+        help="Undoes a restore: puts the data of this old copy back in its place.",
+        kinds=frozenset({Kind.VOLUME}),
+        synonyms="undo restore old copy",
+        when=_is_old_copy,
+        run=ChangeHandler(_bring_back),
     ),
     program_command(
         id="data.progress",

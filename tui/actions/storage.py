@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
+from backends.state.data.old_copies import old_copy
 from backends.util import quoting
 from tui.actions.changing import format_error, removal_lines
 from tui.actions.containers import prefill_command
@@ -89,6 +90,8 @@ def _clean(context: ActionContext) -> None:
         return
     if keys:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
+    elif any(old_copy(snapshot.volumes.get(key.id)) for key in context.candidates):
+        context.ui.show_message("Nothing to clean up. The old copies of restores stay until you remove them.", bad=True)
     elif context.ui.stack_scope and context.location.view == "volumes":
         context.ui.show_message(f"Nothing to clean up in {context.ui.stack_scope}; :scope all shows more.", bad=True)
     else:

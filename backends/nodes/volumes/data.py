@@ -119,13 +119,14 @@ class NodeData:
             reread = await self._run_staged("reread", id) if checksum.is_mostly_holes else ""
             await self._run_staged("verify", id, sum=checksum.text, reread=reread)
 
-    async def swap(self, id: str, *, hold: bool = False) -> None:
+    async def swap(self, id: str, *, hold: bool = False, adds: bool = False) -> None:
         """Does the work of ``commit``, but leaves the staging directory as proof until that is called.
 
-        With ``hold``, the replaced data stays in there, for ``retire``.
+        With ``hold``, the replaced data stays in there, for ``retire``. With ``adds``, a file that has appeared at the
+        path meanwhile is renamed to ``NAME.~1~`` instead.
         """
         with self._explained("replace"):
-            await self._run_staged("commit", id, required="1", keep="1", hold="1" * hold)
+            await self._run_staged("commit", id, required="1", keep="1", hold="1" * hold, adds="1" * adds)
 
     async def retire(self, id: str, volume: str) -> None:
         """Moves the data that ``swap`` has held to an existing local volume, and resumes if interrupted.

@@ -9,6 +9,7 @@ Its arguments are a step, an end marker and an idle limit in seconds, followed b
 - ``live``, ``replace``: options of ``read`` and ``stage``
 - ``required``, ``keep``: options of ``commit``, to fail without a staged copy, and to leave the staging directory
 - ``hold``: an option of ``commit``, to leave the replaced data in the staging directory for ``retire``
+- ``adds``: an option of ``commit``, to move nothing out, since the users of the data are running
 - ``near``, ``far``: the paths of the data and of ``OLD_MOUNT`` below ``SHARED_MOUNT``, with which ``retire`` can rename
 - ``fifo``: a FIFO that replaces the stdout of ``read`` or the stdin of ``stage``; a heartbeat says that it is open
 - ``sum``, ``reread``: the checksums of the source's contents and, if the client has computed it, of the copy's
@@ -143,7 +144,7 @@ do_phase() {
 }
 clear_path() {
     walk_parents
-    exists "$D/$path" || return 0
+    [ -z "$adds" ] && exists "$D/$path" || return 0
     mkdir -p "$S/old/$(dirname -- "$path")"; mv -T "$D/$path" "$S/old/$path"
 }
 # A missing parent appears with its final owner and mode, or not at all.
@@ -154,7 +155,7 @@ fill_path() {
         rm -rf "$S/parent"; mkdir "$S/parent"
         copy_attributes "$S/new/data" "./$walked" "$S/parent"; mv -T "$S/parent/$walked" "$D/$walked"
     done
-    mv -T "$new" "$D/$path"
+    mv -T --backup=numbered "$new" "$D/$path"
 }
 clear_old() { if [ -n "$path" ]; then clear_path; else move_all $D "$S/old"; fi; }
 fill_new() { if [ -n "$path" ]; then fill_path; else move_all "$S/new/data" $D; fi; }

@@ -142,8 +142,6 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
         ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith(OWN_PREFIXES))
     elif event.type == "image":
         ours = HELPER in attributes or event.id in ids
-    elif event.type == "volume" and event.id.startswith(REHEARSAL_PREFIX):
-        return True
     else:
         overlay = event.scope == "local" and attributes.get("type") == "overlay"
         is_own_overlay = overlay and _has_own_name(draft, event, NAME_PREFIX, REHEARSAL_PREFIX)
@@ -165,7 +163,8 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
         if not number or event.action != "create":
             return None
         return replace(event, type="stack", action="update", id=stack, name=stack, text=f"revision {number} recorded")
-    if _has_own_name(draft, event, GUARD_PREFIX, REHEARSAL_PREFIX):
+    is_rehearsed_volume = event.type == "volume" and event.id.startswith(REHEARSAL_PREFIX)
+    if is_rehearsed_volume or _has_own_name(draft, event, GUARD_PREFIX, REHEARSAL_PREFIX):
         return None
     if not _has_own_name(draft, event, NAME_PREFIX):
         return event

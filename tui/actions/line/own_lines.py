@@ -28,7 +28,7 @@ def spelled_out(line: str, keymap: Keymap) -> str:
 
 
 def without_script_flags(line: str) -> tuple[str, bool]:
-    """Removes ``--plan``, ``--yes`` and ``--allow-helper`` from a ``dnet-tui …`` command typed at the ``:`` prompt.
+    """Removes ``--plan``, and consents such as ``--yes``, from a ``dnet-tui …`` command typed at the ``:`` prompt.
 
     Returns the new line, and whether ``--plan`` was given. The others are ignored, because the UI asks its own
     questions. The flags are replaced by spaces, so that error positions still match what the user typed.
@@ -39,7 +39,7 @@ def without_script_flags(line: str) -> tuple[str, bool]:
 
     words, is_dry = line_words(line), False
     for word in words if isinstance(words, tuple) else ():
-        if word.text in ("--plan", "--yes", "-y", "--allow-helper"):
+        if word.text in ("--plan", "--yes", "-y", "--allow-helper", "--via-swarm"):
             is_dry |= word.text == "--plan"
             line = line[: word.start] + " " * (word.end - word.start) + line[word.end :]
     return line.rstrip(), is_dry

@@ -16,7 +16,7 @@ from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.archive.verifying import VerifiedBackup, problem_text, verify_parts
 from backends.util.errors import BackendError
-from backends.util.quoting import command_line
+from backends.util.quoting import command_line, join
 from tui.screens.change.backup_files import SavedFilePicker, ShallowFiles
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import Dialog
@@ -30,7 +30,7 @@ from tui.views.render import RenderContext
 #: Seconds between two redraws of the progress.
 _INTERVAL = 0.2
 #: The most choices that a row has.
-_CHOICES = 4
+_CHOICES = 5
 
 
 class _BackupRow(NamedTuple):
@@ -147,6 +147,8 @@ class BackupDialog(Dialog):
         if has_data and (has_specs or not row.flags):
             text = "rehearse: start a copy in isolation, then remove it"
             choices.append(_RestoreChoice("r", text, lambda: self._submit("--rehearse", *row.flags)))
+            text = "rehearse, with a command of yours that reads the data"
+            choices.append(_RestoreChoice("c", text, lambda: self._ask_for_check(row, manifest)))
         return choices
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -177,6 +179,12 @@ class BackupDialog(Dialog):
     def _ask_for_name(self, row: _BackupRow) -> None:
         command = command_line("dnet-tui restore", *row.flags, self._path, "--as", "NAME")
         self._ui.edit_command(command, placeholders=("NAME",))
+
+    def _ask_for_check(self, row: _BackupRow, manifest: Manifest) -> None:
+        users = [user for part in manifest.parts for user in part.users]
+        service = row.name if row.name in manifest.services else next(iter(users), "SERVICE")
+        command = command_line("dnet-tui restore --rehearse", *row.flags, self._path, "--check")
+        self._ui.edit_command(f"{command} {join([f'{service}='])}'COMMAND'", placeholders=("COMMAND",))
 
     def _pick_file(self, part: BackupPart) -> None:
         def choose(path: str) -> None:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from backends.change.cli.flag_error import BadCommand
 from backends.change.service.pinning import names_node
 from backends.change.transfer.archive.files import reading
+from backends.change.transfer.backup.old_copy_plan import names_old_copy
 from backends.model import Key, Node, Snapshot
 from backends.state.constraints import parse_constraint, without_stop
 from backends.state.data.stores import DataStore
@@ -179,7 +180,10 @@ class RestorePrompt(_FilePrompt):
 
     def _look_inside(self, path: str) -> None:
         environment = self._ui.parts.change_flow.changer.environment
-        self._ui.open_dialog(BackupDialog(self._ui, _file_argument(path), environment))
+        if names_old_copy(path, environment):
+            _submit(self._ui, "restore", path)
+        else:
+            self._ui.open_dialog(BackupDialog(self._ui, _file_argument(path), environment))
 
     def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
         if (file := self._files.get(name)) is None:

@@ -101,6 +101,7 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
     if old := old_copy(copy.volume):
         facts["copy of"] = line(origin_text(old, ctx.now))
         facts["restore"] = line(command_line("dnet-tui restore", volume.name))
+        facts["remove"] = line(command_line("dnet-tui do -- docker volume rm", volume.name))
         del facts["last used"], facts["storage"]
     for label, value in facts.items():
         sheet.fact(label, value)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.transfer.archive.earlier import read_earlier
-from backends.change.transfer.archive.files import PIPE, reading, resolved
+from backends.change.transfer.archive.files import PIPE, SUFFIXES, reading, resolved
 from backends.change.transfer.archive.manifest import Manifest, as_file_name
 from backends.change.transfer.archive.members import Contents
 from backends.change.transfer.archive.tar import BadArchive
@@ -21,6 +21,7 @@ from backends.change.transfer.backup.comparing import joined, objections_to_copy
 from backends.change.transfer.requests import Backup
 from backends.model import Snapshot
 from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 
 _SUFFIXES = {"": ".tar", "gzip": ".tar.gz", "zstd": ".tar.zst"}
 _TIME = "%Y%m%dT%H%M%SZ"
@@ -43,12 +44,13 @@ def target_of(request: Backup, env: CommandEnvironment) -> tuple[str, str]:
         raise refuse("--keep 0 would remove the new backup too", "keep", "use 1 or more, or omit it to keep all")
     if target != PIPE and os.path.isdir(target):
         return target, _new_path(request, target)
+    is_meant_as_directory = request.file.endswith("/") or "keep" in request.options
+    if is_meant_as_directory and target != PIPE and not os.path.exists(target) and not target.endswith(SUFFIXES):
+        raise refuse(f"The directory {target} does not exist", "FILE", f"run {command_line('mkdir -p', target)}")
     for flag in ("keep", "compress"):
         if request.options.text(flag):
             hint = f"name an existing directory, or omit --{flag}"
             raise refuse(f"--{flag} is for a directory, and {request.file} is none", flag, hint)
-    if request.file.endswith("/") and not os.path.exists(target):
-        raise refuse(f"The directory {target} does not exist", "FILE", "create it first")
     return target, target
 
 

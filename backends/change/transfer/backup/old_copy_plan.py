@@ -143,9 +143,8 @@ async def _definition(original: NodeData, data: DataStore) -> Spec:
         return await original.definition()
     except MissingData:
         if data.sharing == "shared":
-            raise refuse(
-                f"The shared volume {data.name} is gone from {original.node}", "FILE", "create it again"
-            ) from None
+            message = f"The shared volume {data.name} is gone from {original.node}"
+            raise refuse(message, "FILE", "create it again") from None
         return {}
 
 

@@ -34,13 +34,14 @@ from backends.change.transfer.backup.narrowing import narrowed
 from backends.change.transfer.backup.old_copy_plan import OldCopyPlanner, earlier_facts, names_old_copy, read_old_copies
 from backends.change.transfer.backup.placing import Placing
 from backends.change.transfer.backup.restoring import RestoreState, RestoreTarget, marked_names
-from backends.change.transfer.backup.selection import check_outside, read_nodes, read_tasks, users_of
+from backends.change.transfer.backup.selection import check_outside, known_uses, read_nodes, read_tasks, users_of
 from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.move.scope import nodes_of
 from backends.change.transfer.requests import Restore
 from backends.change.transfer.restore_scope import RestoreScope
 from backends.change.transfer.users import (
+    DataUsers,
     Place,
     ServiceUser,
     downtime_facts,
@@ -99,13 +100,18 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
     existing = {service.name: service for service in snapshot.services.values()}
     existing_owners = [existing[name] for name in owners & existing.keys()]
     places = [Place(part.node, part.kind, part.name) for part in parts]
-    users = await users_of(places, inspector, cluster, *existing_owners)
+    only_adds = bool(targets) and not specs and all(target.subtree and not target.replaces for target in targets)
+    if only_adds:
+        users = DataUsers()
+        involved = DataUsers(places=tuple(known_uses(places, snapshot, writers_only=False)[1]))
+    else:
+        involved = users = await users_of(places, inspector, cluster, *existing_owners)
     stops, starts = await planned_steps(request, users, inspector, lambda spec: updated.get(spec["Name"], spec))
     state = RestoreState(
         phase="copying the backup to the nodes",
-        locks=(*users.locks, manifest.name if manifest.kind == "stack" else f"{manifest.kind} {manifest.name}"),
-        nodes=tuple({place.node for place in users.places}),
-        guarded=guarded_nodes(users, snapshot),
+        locks=(*involved.locks, manifest.name if manifest.kind == "stack" else f"{manifest.kind} {manifest.name}"),
+        nodes=tuple({place.node for place in involved.places}),
+        guarded=guarded_nodes(involved, snapshot),
         name=_subject(request, scope),
         targets=targets,
         users=users,
@@ -116,6 +122,7 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         ),
         depends_on=manifest.depends_on if specs else await read_depends_on(users, inspector),
         is_beside=is_beside,
+        only_adds=only_adds,
     )
 
     data_steps = _data_steps(state, updated, existing, snapshot)
@@ -369,7 +376,7 @@ def plan(request: Restore, snapshot: Snapshot, compiled: Compiled | None) -> Pla
     next_step = f"stops {listing(state.users.names, 8)}" if state.users.names else "puts it in place"
     main = (*_summary(manifest, scope, state), f"It first copies and verifies the data, and only then {next_step}.")
     return PlanSummary(
-        f"{title} as {state.name}" if state.is_beside else title,
+        f"{title} as {state.name}" if state.is_beside else f"Restore {state.name}",
         main,
         action="Restore",
         cautions=(*manifest.cautions, *scope.cautions, *_cautions(state, snapshot), *_undone_rotations(compiled)),
@@ -390,6 +397,8 @@ def _summary(manifest: Manifest, scope: RestoreScope, state: RestoreState) -> It
         yield f"Restores {source} as of {manifest.created}{contents}."
     else:
         yield f"Restores {state.name} from {source} as of {manifest.created}{contents}."
+    if state.only_adds and not state.is_beside:
+        yield "That path is missing now, so nothing is replaced, and nothing stops."
     if state.users.services and not scope.has_specs:
         yield "The services keep their present specs."
 
@@ -464,7 +473,7 @@ def _cautions(state: RestoreState, snapshot: Snapshot) -> Iterator[str]:
         if len(set(user.homes)) > 1:
             yield f"{user.name} starts on its data, but cannot be pinned, because that is on several nodes."
     handled = {user.name for user in state.users.services}
-    for name in sorted({target.place.name for target in state.targets if not target.shared}):
+    for name in sorted({target.place.name for target in state.targets if not (target.shared or state.only_adds)}):
         services = store(snapshot, name).services
         if not (services or state.restored or state.users.containers or state.is_beside):
             yield f"No service or running container uses {name} at present."

@@ -71,6 +71,8 @@ class RestoreState(ProcedureState):
     """Number of targets that are known to be replaced. The others must still have their staging directory."""
     is_beside: bool = False
     """True if it restores under a new name."""
+    only_adds: bool = False
+    """True if it restores only paths that are missing, for which their users keep running."""
     unkept: tuple[str, ...] = ()
     """The paths of the targets whose old copy could not be completed."""
 
@@ -176,7 +178,7 @@ async def _replace(number: int, target: RestoreTarget, run: ProcedureRun[Restore
     data = await _data(run, target)
     if number > run.state.swapped:
         await wait_for_exit(run, run.state.users)  # someone may have started one
-        await data.swap(_transfer(run, target), hold=target.old_copy is not None)
+        await data.swap(_transfer(run, target), hold=target.old_copy is not None, adds=run.state.only_adds)
         run.try_save(swapped=number)
     if target.old_copy:
         if run.resumed:  # someone may have removed it
@@ -217,20 +219,23 @@ async def _mark_copies(run: ProcedureRun[RestoreState]) -> None:
 
 
 async def _start_restored(run: ProcedureRun[RestoreState]) -> str:
-    kept = _kept(run.state)
+    kept = _kept(run)
     await start_in_order(run, run.state.users, run.state.depends_on, f"The data is restored{kept}.")
     return f"{run.state.name} restored{kept}"
 
 
-def _kept(state: RestoreState) -> str:
+def _kept(run: ProcedureRun[RestoreState]) -> str:
     """The name of the group would also stand for an incomplete copy."""
+    state = run.state
     copies = [target.old_copy for target in state.targets if target.old_copy and target.path not in state.unkept]
     if not copies:
         return ""
     text = f". The replaced data is kept in {listing(sorted({copy.name for copy in copies}))}"
     if state.unkept:
         return text
-    return f"{text}; to bring it back, run {command_line('dnet-tui restore', copies[0].group)}"
+    nodes = run.cluster.nodes
+    flags = ["--via-swarm"] if nodes and not nodes.relay_service.served.isdisjoint(state.nodes) else []
+    return f"{text}; to bring it back, run {command_line('dnet-tui restore', *flags, copies[0].group)}"
 
 
 async def _data(run: ProcedureRun[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:

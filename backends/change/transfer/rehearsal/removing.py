@@ -10,7 +10,7 @@ from backends.change.run.executor import UndoPostponed
 from backends.change.run.procedure import ProcedureRun
 from backends.change.steps import segment
 from backends.change.transfer.rehearsal.state import RehearsalState
-from backends.model.api import Engine
+from backends.model.api import Engine, Json
 from backends.model.rehearsal import REHEARSAL_LABEL
 from backends.model.spec import Spec, nested
 from backends.nodes.volumes.container import isolation
@@ -55,7 +55,7 @@ async def start_watchdogs(run: ProcedureRun[RehearsalState]) -> None:
     kinds = dict.fromkeys(run.state.nodes, "container volume")
     if run.state.services:
         kinds[snapshot.node_id] = "service container volume config network"
-    host = {**isolation(writes=False), "Mounts": [DOCKER_SOCKET]}
+    host: dict[str, Json] = {**isolation(writes=False), "Mounts": [DOCKER_SOCKET]}
     for node, words in kinds.items():
         engine = await run.cluster.engine_at(node)
         try:

@@ -97,7 +97,7 @@ async def attach_secrets(specs: Mapping[str, Spec], recorder: Recorder) -> None:
     missing = {}
     for service, spec in specs.items():
         for entry in (entry for noun, entry in references(spec) if noun == "Secret"):
-            saved = entry["SecretName"]
+            saved: str = entry["SecretName"]
             name = saved if saved in ids else present.get(reference_key(service, "Secret", entry), saved)
             if name not in ids:
                 hint = f"run {command_line('docker secret create', name, 'FILE')}"

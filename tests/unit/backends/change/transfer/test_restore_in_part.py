@@ -94,6 +94,15 @@ async def test_only_the_chosen_part_is_restored_and_the_undo_brings_it_back(swar
     assert (data(swarm), [swarm.nodes(name) for name in VOLUMES]) == ([TODAY, TODAY], [[HOME], [HOME]])
 
 
+async def test_a_missing_file_comes_back_while_its_users_run(swarm, file):
+    before = services(swarm, *VOLUMES)
+    prepared = await swarm.plan(f"restore --volume files --path a/two {file}")
+    await swarm.do(prepared)
+    assert (prepared.plan.title, prepared.plan.risk_level) == ("Restore shop_files/a/two", RiskLevel.NONE)
+    assert (services(swarm, *VOLUMES), data(swarm)) == (before, [TODAY, {**TODAY, "a/two": b"saved"}])
+    assert (old_copies(swarm), guarded(swarm)) == ([], [])
+
+
 async def test_unclear_choices_are_refused(swarm, file):
     for flags, text in {
         "--service dv": "no service dv",
