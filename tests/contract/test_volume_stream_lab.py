@@ -490,9 +490,10 @@ async def test_an_old_copy_cannot_be_read_until_it_is_complete(
     await data.stage("id", archive("data/", "data/new"), replace=True)
     await data.verify("id")
     await data.swap("id", hold=True)
-    with monkeypatch.context() as patch, pytest.raises(container.StepFailed):
+    with monkeypatch.context() as patch:
         patch.setattr("backends.nodes.volumes.script.SCRIPT", "sync() { fail killed; }" + SCRIPT)
-        await data.retire("id", end.name)
+        with pytest.raises(container.StepFailed):
+            await data.retire("id", end.name)
     with pytest.raises(BackendError, match="only a part of it"):
         await anext(end.volume().read())
     await data.retire("id", end.name)

@@ -59,7 +59,7 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
     for user in users.services:
         if user.replicas != 0:
             await hold(run, user)
-    for container in users.containers:
+    for container in reversed(users.containers):
         call = ApiCall("POST", f"/containers/{segment(container.id)}/stop", timeout=container.grace + STOP_MARGIN)
         await run.send(call, node=container.node)
     run.observed |= await _digests(run, users)

@@ -81,7 +81,7 @@ class ContainerUser:
 class DataUsers:
     services: tuple[ServiceUser, ...] = ()
     containers: tuple[ContainerUser, ...] = ()
-    """The running standalone containers."""
+    """The running standalone containers, in the order in which they start."""
     places: tuple[Place, ...] = ()
     writers_only: bool = False
 
@@ -166,12 +166,15 @@ async def find_users(
     containers = []
     engines = await reach(cluster, (place.node for place in users.places))
     for node_id, engine in engines.items():
-        for container in await active_containers(engine, node_id, users):
+        active = await active_containers(engine, node_id, users)
+        for container in sorted(active, key=lambda each: each.network_mode.startswith("container:")):
             if container.service_id:
                 owner = _stoppable_owner(container, inspector.snapshot)
                 services_by_id[owner.id] = owner
             else:
                 containers.append(await _container_user(engine, node_id, container))
+        if returns:
+            containers += await _sharing_namespaces(engine, node_id, containers)
     if services_by_id:
         inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, services_by_id)
     service_users = []
@@ -182,6 +185,21 @@ async def find_users(
     if returns:
         _check_can_return(service_users, inspector.snapshot)
     return replace(users, services=tuple(service_users), containers=tuple(containers))
+
+
+async def _sharing_namespaces(engine: Engine, node_id: str, stopped: Sequence[ContainerUser]) -> list[ContainerUser]:
+    """Returns the other containers that lose their network or processes unless they restart after the stopped ones."""
+    hosts = {f"container:{key}" for user in stopped if user.node == node_id for key in (user.id, user.name)}
+    sharing = []
+    for container in await engine.list(Kind.CONTAINER) if hosts else ():
+        assert isinstance(container, Container)
+        is_other = not (container.service_id or _is_helper(container) or f"container:{container.id}" in hosts)
+        if is_other and container.state == "running":
+            config = nested(await inspect(engine, "containers", container.id), "HostConfig") or {}
+            modes = {config.get(mode) for mode in ("NetworkMode", "PidMode", "IpcMode")}
+            if modes & hosts and not config.get("AutoRemove"):
+                sharing.append(await _container_user(engine, node_id, container))
+    return sharing
 
 
 def _stoppable_owner(container: Container, snapshot: Snapshot) -> Service:

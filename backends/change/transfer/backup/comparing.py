@@ -52,7 +52,7 @@ def objections_to_copy(
                 objections.append(objection)
     disposable = (old for old in earlier.manifest.parts if store(snapshot, old.name).disposable)
     before = earlier.file_size - sum(old.measurement.stream_bytes for old in disposable)
-    if not objections and _is_far_smaller(file_size, before):
+    if not objections and is_far_smaller(file_size, before):
         objections.append(f"the backup has shrunk from {size(before)} to {size(file_size)}")
     return objections
 
@@ -115,7 +115,7 @@ def _lack(earlier: EarlierBackup, old: BackupPart, new: Manifest) -> str:
 def _shrinkage(name: str, before: Contents, now: Contents) -> str:
     if (before.entries and not now.entries) or (before.size and not now.size):
         return f"{name} is empty, and had {size(before.size)}"
-    if _is_far_smaller(now.size, before.size):
+    if is_far_smaller(now.size, before.size):
         return f"{name} has shrunk from {size(before.size)} to {size(now.size)}"
     return ""
 
@@ -148,5 +148,5 @@ def _all_parts(manifest: Manifest) -> list[BackupPart]:
     return [part for outer in manifest.parts for part in (outer, *outer.inner)]
 
 
-def _is_far_smaller(new: int, old: int) -> bool:
+def is_far_smaller(new: int, old: int) -> bool:
     return new < old / 2 and old - new > _TOLERATED_LOSS

@@ -17,11 +17,12 @@ from backends.change.transfer.archive.manifest import Manifest, as_file_name
 from backends.change.transfer.archive.members import Contents
 from backends.change.transfer.archive.tar import BadArchive
 from backends.change.transfer.archive.verifying import verify_file
-from backends.change.transfer.backup.comparing import joined, objections_to_copy, objections_to_plan
+from backends.change.transfer.backup.comparing import is_far_smaller, joined, objections_to_copy, objections_to_plan
 from backends.change.transfer.requests import Backup
 from backends.model import Snapshot
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
+from backends.util.wording import size
 
 _SUFFIXES = {"": ".tar", "gzip": ".tar.gz", "zstd": ".tar.zst"}
 _TIME = "%Y%m%dT%H%M%SZ"
@@ -73,11 +74,38 @@ async def surplus(request: Backup, file: str, new: Manifest) -> list[str]:
     keep = request.value("keep")
     if not keep:
         return []
-    directory = os.path.dirname(file)
-    pattern = re.compile(rf"{re.escape(_stem(request.name))}-\d{{8}}T\d{{6}}Z\.tar(\.gz|\.zst)?")
-    paths = [entry.path for entry in _entries(directory) if pattern.fullmatch(entry.name) and not entry.is_symlink()]
-    earlier = [path for path in paths if path != file and await _is_same_series(path, request, new)]
-    return earlier[: max(0, len(earlier) - (keep - 1))]
+    others = await _others(file, new)
+    if request.options.text("from"):
+        others = {path: old for path, old in others.items() if _data_nodes(old) == _data_nodes(new)}
+    return list(others)[: max(0, len(others) - (keep - 1))]
+
+
+async def shrinkage_cautions(file: str, manifest: Manifest) -> list[str]:
+    """After a loss of data, the newest backup in a directory may be the one without it."""
+    for path, old in reversed((await _others(file, manifest)).items()):
+        sizes = {part.name: part.size for part in old.parts}
+        for part in manifest.parts:
+            if is_far_smaller(part.size, before := sizes.get(part.name, 0)):
+                name = os.path.basename(path)
+                return [f"{part.name} has {size(part.size)} in this backup, but {size(before)} in the earlier {name}."]
+    return []
+
+
+async def _others(file: str, manifest: Manifest) -> dict[str, Manifest]:
+    """Returns the other backups of the same thing beside ``file``, by path, oldest first."""
+    pattern = re.compile(rf"{re.escape(_stem(manifest.name))}-\d{{8}}T\d{{6}}Z\.tar(\.gz|\.zst)?")
+    others = {}
+    for entry in _entries(os.path.dirname(file)):
+        if pattern.fullmatch(entry.name) and not entry.is_symlink() and entry.path != file:
+            with contextlib.suppress(BackendError, BadCommand, OSError), reading(entry.path) as archive:
+                old = await archive.begin()
+                if old.is_from_same_swarm(manifest) and (old.kind, old.name) == (manifest.kind, manifest.name):
+                    others[entry.path] = old
+    return others
+
+
+def _data_nodes(manifest: Manifest) -> set[str]:
+    return {part.node for part in manifest.parts}
 
 
 def _entries(directory: str) -> list[os.DirEntry[str]]:
@@ -85,17 +113,6 @@ def _entries(directory: str) -> list[os.DirEntry[str]]:
         return sorted(os.scandir(directory), key=lambda entry: entry.name)
     except OSError as error:
         raise BackendError(f"Cannot list {directory}: {error.strerror}.") from error
-
-
-async def _is_same_series(path: str, request: Backup, new: Manifest) -> bool:
-    try:
-        with reading(path) as archive:
-            old = await archive.begin()
-    except BackendError, BadCommand, OSError:
-        return False
-    if request.options.text("from") and {part.node for part in old.parts} != {part.node for part in new.parts}:
-        return False
-    return old.is_from_same_swarm(new) and (old.kind, old.name) == (new.kind, new.name)
 
 
 async def verify_new(file: str) -> None:

@@ -26,10 +26,11 @@ from backends.change.service.stopping import is_job, stopped
 from backends.change.stack.history import plan_revision
 from backends.change.stack.revisions import reference_key, references
 from backends.change.steps import ApiCall, Compiled, Recorder, list_objects
-from backends.change.transfer.archive.files import PIPE, reading, resolved_backup
+from backends.change.transfer.archive.files import PIPE, reading, resolved, resolved_backup
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.backup import beside, objects
+from backends.change.transfer.backup.keeping import shrinkage_cautions
 from backends.change.transfer.backup.narrowing import narrowed
 from backends.change.transfer.backup.old_copy_plan import OldCopyPlanner, earlier_facts, names_old_copy, read_old_copies
 from backends.change.transfer.backup.placing import Placing
@@ -79,7 +80,8 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
     specs = _specs_to_restore(manifest, placing, inspector.snapshot) if scope.has_specs else {}
     homes = {name: placing.homes(spec) for name, spec in specs.items()}
     errors = list(placing.unmet(specs))
-    scope = replace(scope, cautions=tuple(_spec_cautions(manifest, inspector.snapshot)) if scope.has_specs else ())
+    if scope.has_specs:
+        scope = replace(scope, cautions=(*scope.cautions, *_spec_cautions(manifest, inspector.snapshot)))
 
     parts: Sequence[BackupPart] = placing.parts
     await read_nodes(inspector, cluster, (part.node for part in parts))
@@ -149,6 +151,8 @@ async def _opened(
         scope = narrowed(manifest, request.options)
         if scope.subtrees and file != PIPE:
             scope = await _surveyed(scope, manifest, archive)
+    if file != resolved(request.file, env):  # the newest one of a directory
+        scope = replace(scope, cautions=tuple(await shrinkage_cautions(file, scope.manifest)))
     return replace(request, file=file, manifest=manifest, pipe=archive if file == PIPE else None), scope
 
 

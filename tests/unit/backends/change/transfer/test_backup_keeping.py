@@ -55,12 +55,14 @@ async def test_the_oldest_backups_of_the_same_thing_are_removed(swarm, folder):
 
 
 async def test_a_run_of_empty_backups_does_not_push_out_the_last_good_one(swarm, folder):
+    swarm.write({"table": bytes(100_000)})
     good, _ = await back_up(swarm, folder)
     swarm.write({})
     for _ in range(2):
         empty, result = await back_up(swarm, folder, "--keep 1")
         assert names(folder) == {good, empty}
         assert "tables is empty" in " ".join(result.outcome.warnings)
+    assert f"but 98 KiB in the earlier {good}" in str((await swarm.plan(f"restore {folder}")).plan.cautions)
     last, _ = await back_up(swarm, folder, "--keep 1 --replace")
     assert names(folder) == {last}
 

@@ -268,6 +268,16 @@ async def test_a_failed_transfer_does_not_start_what_the_user_has_stopped_since(
     assert not tool["State"]["Running"]
 
 
+@pytest.mark.parametrize("mode", ["NetworkMode", "PidMode"])
+async def test_a_container_that_shares_a_stopped_ones_namespace_restarts_after_it(swarm, file, mode):
+    swarm.write(OLD)
+    vpn = swarm.container("vpn")
+    swarm.container("app", "other")["HostConfig"][mode] = f"container:{vpn['Id']}"
+    swarm.container("bystander", "other")
+    await swarm.do(f"backup tables {file}")
+    assert {"stopping vpn and app", "starting vpn and app"} <= set(swarm.steps)
+
+
 def test_a_copy_leaves_room_for_the_services():
     data = [Measurement(exists=True, bytes=10 << 30, entries=100)]
     assert not CopySpace(0, 11 << 30, None, (False,)).fits(data)
