@@ -192,6 +192,8 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     """Yields the objects that are removed or stopped."""
     effects = [e for e in plan.effects if e.action in _AFTER and e.kind != "task" and not (e.housekeeping or e.missing)]
     networks = {e.name for e in plan.effects if (e.action, e.kind) == (Action.CREATE, "network")}
+    unpaused = {e.id for e in plan.effects if e.action is Action.UNPAUSE}
+    effects = [e for e in effects if not (e.action is Action.PAUSE and e.id in unpaused)]
     sizes = {image.image_id: size(image.size) for image in snapshot.images.values()}
     for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
         name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
