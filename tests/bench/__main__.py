@@ -30,6 +30,7 @@ _LAB = (
     "metrics_bench",
     "relay_bench --runs=1",
     "volume_bench --data 500MB --ways tar ssh --runs=1",
+    "pause_bench --runs=1",
     "dock_bench echo cat",
 )
 

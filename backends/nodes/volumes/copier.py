@@ -7,18 +7,20 @@ the engine removes with it.
 from __future__ import annotations
 
 import contextlib
+import json
 import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from backends.engine.paths import segment
 from backends.model.api import Engine, Json
 from backends.model.relay import HELPER
 from backends.nodes.volumes.container import isolation
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import Measurement
 from backends.nodes.watchdog import DOCKER_SOCKET, Watchdog
-from backends.util.errors import BackendError
+from backends.util.errors import ApiError, BackendError
 
 JOB = "copier"
 SOURCES = "/v"
@@ -51,23 +53,26 @@ on_F() { fingerprint >/tmp/before; }
 # The data may have grown since it was measured, or another backup may be copying too.
 on_C() {
     cp -a --reflink=auto /v/. /copies & copying=$!
+    echo $copying >/tmp/copying
     while [ $(($(stat -f -c '%a * %S' /copies))) -gt $((200 << 20)) ]; do sleep 0.05; done &&
         echo 'its disk is nearly full' && kill $copying &
     wait $copying 2>/dev/null; copied=$?
-    kill $! 2>/dev/null
+    kill $! 2>/dev/null; rm /tmp/copying
     [ $copied = 0 ] || { rm -rf /copies/*; return 1; }
 }
 on_V() { [ "$(fingerprint)" = "$(cat /tmp/before)" ] || echo changed; }
 on_U() { began=$(clock); docker unpause $writers >/dev/null && rm /tmp/paused && echo $began $(clock); }
 on_k() { [ -e /tmp/paused ] || max_silence=60; }
 # The engine may still be carrying out a pause that has timed out.
-on_end() {
+unpause_at_last() {
     for attempt in 1 2 3; do
         [ -e /tmp/paused ] || return
         timeout 60 docker unpause $writers >/dev/null && return
         sleep 1
     done
-} 2>/dev/null
+}
+# An engine that shuts down leaves the volume behind.
+on_end() { kill $(cat /tmp/copying); unpause_at_last; rm -rf /copies/*; } 2>/dev/null
 """
 
 
@@ -135,7 +140,8 @@ class Copier:
     @classmethod
     async def start(cls, engine: Engine, node: str, sources: Sequence[str], writer_ids: Sequence[str]) -> Copier:
         """``sources`` are volumes or host paths. Pauses nothing yet. Call ``close`` afterwards."""
-        mounts: list[Json] = [{"Type": "volume", "Target": COPIES, "VolumeOptions": {"Labels": {HELPER: "1"}}}]
+        await _remove_abandoned_copies(engine)
+        mounts: list[Json] = [{"Type": "volume", "Target": COPIES, "VolumeOptions": {"Labels": {HELPER: JOB}}}]
         for index, source in enumerate(sources):
             mount = await NodeData(engine, source, node).read_only_mount()
             mounts.append({**mount, "Target": f"{SOURCES}/{_folder(index)}"})
@@ -186,6 +192,16 @@ class Copier:
     async def close(self) -> None:
         """Unpauses the writers, if the node can be reached, and removes the copies. Never raises."""
         await self._watchdog.close()
+
+
+async def _remove_abandoned_copies(engine: Engine) -> None:
+    """A restart of the engine, or of its node, can leave a copier's volume. The engine keeps one that is in use."""
+    filters = json.dumps({"label": [HELPER], "dangling": ["true"]})
+    with contextlib.suppress(ApiError):
+        listed: Any = await engine.call("GET", "/volumes", params={"filters": filters})
+        for volume in listed["Volumes"] or ():
+            if (volume["Labels"] or {}).get(HELPER) == JOB:
+                await engine.call("DELETE", f"/volumes/{segment(volume['Name'])}")
 
 
 def _folder(index: int) -> str:

@@ -165,6 +165,11 @@ class Stack:
         objects += api("GET", "/networks")
         volumes = [each for node in self.lab.engines for each in node.api("GET", "/volumes")["Volumes"] or ()]
         copies = [each["Name"] for each in volumes if HELPER in (each["Labels"] or ())]
+        if self.draw.event == "restart":  # which leaves an empty one to the next backup
+            filled = "".join(
+                node.run("find", "/var/lib/docker/volumes", "-path", "*/_data/0000") for node in self.lab.engines
+            )
+            copies = [name for name in copies if name in filled]
         return copies + [each["Name"] for each in (*objects, *volumes) if each["Name"].startswith(REHEARSAL_PREFIX)]
 
     def remove_services(self) -> None:

@@ -9,11 +9,13 @@ import tarfile
 import pytest
 
 from backends.change.effects import RiskLevel
+from backends.change.outline import outline
 from backends.change.transfer.backup import health_gaps, label_commands
 from backends.change.transfer.backup.label_commands import LABEL
 from backends.change.transfer.container_commands import arguments
 from backends.demo import container_ops
 from backends.demo.handlers.copier import DISK_SIZE, CopierProgram
+from backends.model.relay import HELPER
 from backends.nodes.volumes.copier import CopySpace
 from backends.nodes.volumes.measurement import Measurement
 from backends.util.errors import Unreachable
@@ -86,6 +88,7 @@ async def test_the_writers_are_paused_only_for_the_copy_on_the_node(swarm, file,
     prepared = await swarm.plan(f"backup --pause db {file}")
     assert prepared.plan.risk_level is RiskLevel.STOPS
     assert "Pauses db for about 1 s" in " ".join(prepared.plan.lines)
+    assert not outline(prepared.plan, prepared.snapshot).rows
     result = await swarm.do(prepared)
     # THEN the backup has the data of the pause, and the service was not touched
     assert (seen, saved(file)) == ([["db"], []], OLD)
@@ -232,6 +235,14 @@ async def test_recover_unpauses_if_the_helper_was_killed_too(swarm, file, monkey
     assert paused(swarm) == ["db"]
     assert (await swarm.recover(undo=True)).ok
     assert paused(swarm) == []
+
+
+async def test_a_backup_removes_the_copy_that_a_restart_has_left(swarm, file):
+    await swarm.create_db()
+    swarm.write(OLD, name="left", labels={HELPER: "copier"})
+    swarm.write(OLD, name="other", labels={HELPER: "1"})
+    await swarm.do(f"backup --pause db {file}")
+    assert sorted(swarm.world.hosts[HOME].volumes) == ["other", "tables"]
 
 
 async def test_a_node_that_cannot_pause_is_refused_in_the_plan(swarm, file, monkeypatch):
