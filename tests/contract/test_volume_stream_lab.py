@@ -491,7 +491,7 @@ async def test_an_old_copy_cannot_be_read_until_it_is_complete(
     await data.verify("id")
     await data.swap("id", hold=True)
     with monkeypatch.context() as patch:
-        patch.setattr("backends.nodes.volumes.script.SCRIPT", "sync() { fail killed; }" + SCRIPT)
+        patch.setattr("backends.nodes.volumes.script.SCRIPT", "sync() { [ $2 = /tmp ] || fail killed; }" + SCRIPT)
         with pytest.raises(container.StepFailed):
             await data.retire("id", end.name)
     with pytest.raises(BackendError, match="only a part of it"):

@@ -196,11 +196,10 @@ class Copier:
 
 async def _remove_abandoned_copies(engine: Engine) -> None:
     """A restart of the engine, or of its node, can leave a copier's volume. The engine keeps one that is in use."""
-    filters = json.dumps({"label": [HELPER], "dangling": ["true"]})
-    with contextlib.suppress(ApiError):
-        listed: Any = await engine.call("GET", "/volumes", params={"filters": filters})
-        for volume in listed["Volumes"] or ():
-            if (volume["Labels"] or {}).get(HELPER) == JOB:
+    listed: Any = await engine.call("GET", "/volumes", params={"filters": json.dumps({"label": [HELPER]})})
+    for volume in listed["Volumes"] or ():
+        if (volume["Labels"] or {}).get(HELPER) == JOB:
+            with contextlib.suppress(ApiError):
                 await engine.call("DELETE", f"/volumes/{segment(volume['Name'])}")
 
 
