@@ -64,8 +64,8 @@ OTHER_KEYS = [
     "space",
     "delete",
 ]
-#: Base classes, and the two that have no buttons and ask nothing.
-NO_DIALOGS = {"QuestionDialog", "ConfirmDialog", "LogSourcesDialog", ActionMenu.__name__}
+#: Base classes, and those that have no buttons and confirm nothing.
+NO_DIALOGS = {"QuestionDialog", "ConfirmDialog", "LogSourcesDialog", "BackupDialog", ActionMenu.__name__}
 
 
 def subclasses(base: type) -> Iterator[type]:

@@ -84,6 +84,7 @@ DATA: tuple[ActionSpec, ...] = (
         title="bring back",
         help="Undoes a restore: puts the data of this old copy back in its place.",
         kinds=frozenset({Kind.VOLUME}),
+        verb="bring-back",
         synonyms="undo restore old copy",
         when=_is_old_copy,
         run=ChangeHandler(_bring_back),

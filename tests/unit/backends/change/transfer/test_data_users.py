@@ -98,7 +98,8 @@ async def test_a_job_or_a_finished_service_is_not_written_to(swarm, restore, fla
 
 async def test_a_service_that_is_removed_during_the_plan_is_noticed(swarm, restore, monkeypatch):
     async def measure(data, measure=NodeData.measure):
-        swarm.remove("db")
+        if data.source == "tables":
+            swarm.remove("db")
         return await measure(data)
 
     monkeypatch.setattr(NodeData, "measure", measure)
