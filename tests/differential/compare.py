@@ -41,13 +41,13 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
 
 
 def unannounced_guards(facts, before: Inventory, after: Inventory):
-    """A plan names the volumes that get a guard container in its row ``guards``, not as effects."""
+    """A plan names the volumes that get a guard container in its rows ``guards`` and ``old copy``, not as effects."""
 
     def guarded(inventory):
         guards = (each for each in inventory.containers.values() if GUARD_LABEL in each["Labels"])
         return {name for guard in guards for name in guard["Mounts"]}
 
-    row = dict(facts).get("guards", "")
+    row = " ".join(text for label, text in facts if label in ("guards", "old copy"))
     return [f"not announced: a guard of {name}" for name in guarded(after) - guarded(before) if name not in row]
 
 
