@@ -77,12 +77,16 @@ async def warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_i
 
 
 async def _guard(run: ProcedureRun, users: DataUsers) -> None:
-    """A stopped service leaves all its volumes unused, not only those that are copied."""
+    """A stopped service or container leaves all its volumes unused, not only those that are copied."""
     tasks = [task for user in users.services for task in await run.tasks(user.id)]
     volumes = volumes_in_use(tasks, run.prepared.snapshot)
     for place in users.places:
         if users.names and place.kind == "volume":
             volumes.setdefault(place.node, set()).add(place.name)
+    for user in users.containers:
+        details = await inspect(await run.cluster.engine_at(user.node), "containers", user.id)
+        names = {mount["Name"] for mount in nested(details, "Mounts") or () if mount["Type"] == "volume"}
+        volumes.setdefault(user.node, set()).update(names)
     await run.guard(volumes)
 
 

@@ -306,7 +306,8 @@ def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
     """Returns the IDs of the nodes on which the users, or their data, may need a guard."""
     tasks = (task for user in users.services for task in relations(snapshot).tasks_of(user.id))
     volume_nodes = [place.node for place in users.places if place.kind == "volume"]
-    return tuple({*volumes_in_use(tasks, snapshot), *volume_nodes})
+    container_nodes = [user.node for user in users.containers]
+    return tuple({*volumes_in_use(tasks, snapshot), *volume_nodes, *container_nodes})
 
 
 def downtime_facts(

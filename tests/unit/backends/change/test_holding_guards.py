@@ -268,6 +268,15 @@ async def test_the_volumes_that_are_not_copied_are_guarded_too(swarm):
     assert guarded(swarm) == [(HOME, "log"), (HOME, "tables")]
 
 
+async def test_the_volume_of_a_container_that_stops_with_a_writer_is_guarded(swarm):
+    swarm.write(OLD)
+    swarm.write(OLD, name="log")
+    vpn = swarm.container("vpn")
+    swarm.container("app", "log")["HostConfig"]["NetworkMode"] = f"container:{vpn['Id']}"
+    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "copying")
+    assert guarded(swarm) == [(HOME, "log"), (HOME, "tables")]
+
+
 async def test_the_volume_of_a_stopped_container_is_guarded(swarm):
     swarm.write(OLD)
     swarm.container("tool")
