@@ -60,6 +60,8 @@ class ContainerMount(Value, frozen=True, kw_only=True):
 STAYS_UP = 120.0
 #: The failed checks in a row that make a container unhealthy, unless its check sets another number.
 HEALTH_RETRIES = 3
+#: The default seconds between two checks.
+HEALTH_INTERVAL = 30.0
 
 
 class RestartLoop(Value, frozen=True, kw_only=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 from backends.model.base import STACK_LABEL, Key, Kind, Value
@@ -13,6 +14,16 @@ _NETWORK_FILESYSTEMS = (
     *("nfs", "nfs4", "cifs", "smb3", "ceph", "ceph-fuse", "glusterfs", "gfs2", "ocfs2", "lustre", "beegfs", "gpfs"),
     *("sshfs", "s3fs", "rclone", "juicefs", "seaweedfs", "mfs", "moosefs", "lizardfs", "gcsfuse", "virtiofs"),
 )
+
+
+def is_generated(name: str) -> bool:
+    """Returns whether a volume name looks like one that Docker generates for anonymous volumes: 64 hex digits."""
+    return re.fullmatch(r"[0-9a-f]{64}", name) is not None
+
+
+def short_name(name: str) -> str:
+    """Cuts a generated volume name to the length of a short ID."""
+    return name[:12] if is_generated(name) else name
 
 
 def is_shared(driver: str, filesystem: str) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from backends.model import Healthcheck, Service
-from backends.model.container import HEALTH_RETRIES
+from backends.model.container import HEALTH_INTERVAL, HEALTH_RETRIES
 
 if TYPE_CHECKING:
     from backends.model.spec import Spec
@@ -26,7 +26,7 @@ def effective_check(service: Service, config: Spec | None = None) -> Healthcheck
     test = own.test or tuple(base.get("Test") or ())
     return Healthcheck(
         test=test if len(test) > 1 else (),
-        interval=own.interval or base.get("Interval", 0) / 1e9 or 30.0,
+        interval=own.interval or base.get("Interval", 0) / 1e9 or HEALTH_INTERVAL,
         timeout=own.timeout or base.get("Timeout", 0) / 1e9 or 30.0,
         retries=own.retries or base.get("Retries") or HEALTH_RETRIES,
         start_period=own.start_period or base.get("StartPeriod", 0) / 1e9,

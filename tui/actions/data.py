@@ -41,8 +41,13 @@ def _is_old_copy(context: ActionContext) -> Applies:
 
 
 def _bring_back(context: ActionContext) -> ChangeLines:
-    key = context.targets[0]
-    return ChangeLines((command_line("dnet-tui restore", context.snapshot.volumes[key.id].name),), (key,))
+    """The name alone would also stand for the old copies on other nodes."""
+    key, snapshot = context.targets[0], context.snapshot
+    chosen = snapshot.volumes[key.id]
+    namesakes = (volume for volume in snapshot.volumes.values() if volume.name == chosen.name and old_copy(volume))
+    other_nodes = sorted(snapshot.node_name(volume.node_id) for volume in namesakes if volume.id != chosen.id)
+    left_out = [word for node in other_nodes for word in ("--node", f"{node}=")]
+    return ChangeLines((command_line("dnet-tui restore", *left_out, chosen.name),), (key,))
 
 
 _data = partial(ActionSpec, changes=True, low_priority=True)

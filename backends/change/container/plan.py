@@ -24,12 +24,12 @@ from backends.change.names import find_container, find_service, found
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.summary import lost_volumes
 from backends.change.predict.tasks import will_restart
-from backends.change.predict.volumes import is_generated
 from backends.change.pruning import matcher
 from backends.change.request import MultiTargetRequest
 from backends.change.steps import Compiled
 from backends.model import RUNNING, Container, Snapshot
 from backends.model.spec import as_object, nested
+from backends.model.storage import is_generated
 from backends.util.wording import listing, plural, short_image
 
 #: Tells the user what happens when the container of a Swarm task stops.

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -29,6 +28,7 @@ from backends.change.steps import ApiCall, Lookup, Recorder, filters, inspect_pa
 from backends.model import Container, MountSpec, Network, Snapshot
 from backends.model.container import PROJECT_LABEL, RUNNING
 from backends.model.spec import Spec, as_object, nested
+from backends.model.storage import is_generated, short_name
 from backends.model.wire import decode
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import stores_of
@@ -36,7 +36,6 @@ from backends.state.projects import by_project, service_of
 from backends.util.errors import ApiError
 from backends.util.wording import listing, plural
 
-_ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 _FOLDER_LABEL = f"{PROJECT_LABEL}.working_dir"
 
 
@@ -82,7 +81,7 @@ class ComposeTakeover:
         writes = [*_stops(details), *(call for network in networks for call in _removal(network, details))]
         if not is_wanted:
             data = [source for each in containers for source in _data(each).values()]
-            at_risk = networks or any(_ANONYMOUS.fullmatch(one) or (writes and one in _sources(specs)) for one in data)
+            at_risk = networks or any(is_generated(one) or (writes and one in _sources(specs)) for one in data)
             return self._offer("running" if project.running else "stopped", is_required=bool(at_risk))
         if writes and not is_new:
             message = f"{name} exists as a stack and as a Compose project"
@@ -113,7 +112,7 @@ class ComposeTakeover:
             volumes = {mount.name for each in project.containers for mount in each.mounts} - {"", *_sources(specs)}
             if name != self.request.name and volumes:
                 yield (
-                    f"{self.request.name} does not get the data in {listing(sorted(map(_short, volumes)))} of the "
+                    f"{self.request.name} does not get the data in {listing(sorted(map(short_name, volumes)))} of the "
                     f"Compose project {name} on {self._node}. To keep it, deploy as {name}, with --take-over."
                 )
 
@@ -144,7 +143,7 @@ class ComposeTakeover:
         """Gives a service the anonymous volumes of its container, and pins it if it mounts anything of the project."""
         service, node = checked_service(spec).service, self.host.nodes[self.host.node_id]
         if len(own) == 1 and (service.replicas or 0) <= 1:
-            volumes = {target: name for target, name in _data(own[0]).items() if _ANONYMOUS.fullmatch(name)}
+            volumes = {target: name for target, name in _data(own[0]).items() if is_generated(name)}
             if targets := adopt(spec, volumes):
                 self.facts.append(("keeps", f"the anonymous volume of {service.name} at {listing(targets)}"))
         used = {mount.name or mount.source for each in containers for mount in each.mounts}
@@ -163,7 +162,7 @@ class ComposeTakeover:
         for each in containers:
             spec = specs.get(self._service(each))
             mounts = mounts_by_target(spec or {})
-            left = [f"{_short(s)} at {t}" for t, s in _data(each).items() if nested(mounts, t, "Source") != s]
+            left = [f"{short_name(s)} at {t}" for t, s in _data(each).items() if nested(mounts, t, "Source") != s]
             if spec is None and each.state in RUNNING:
                 self.cautions.append(f"{each.name} stops, and no service of this deploy replaces it.")
             elif spec is not None and left:
@@ -171,7 +170,7 @@ class ComposeTakeover:
         if folders := {c.labels.get(_FOLDER_LABEL, "") for c in containers if not self._is_from_here(c)} - {""}:
             self.cautions.append(f"Compose started the project from another directory: {listing(sorted(folders))}.")
         kept = {source for each in containers for source in _data(each).values()} & _sources(specs)
-        if named := sorted(source for source in kept if not _ANONYMOUS.fullmatch(source)):
+        if named := sorted(source for source in kept if not is_generated(source)):
             self.facts.insert(0, ("keeps", f"the data in {listing(named, 8)}"))
         if pins := {name: pin for name, spec in sorted(specs.items()) if (pin := pinning.pin_of(spec))}:
             line = pinning.compose_line(min(pins.values()))
@@ -189,10 +188,6 @@ def _data(container: Container) -> dict[str, str]:
         for m in container.mounts
     }
     return {target: mount.source for target, mount in mounts.items() if store_name(mount) and not mount.read_only}
-
-
-def _short(source: str) -> str:
-    return source[:12] if _ANONYMOUS.fullmatch(source) else source
 
 
 def _sources(specs: dict[str, Spec]) -> set[str]:

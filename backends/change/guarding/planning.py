@@ -14,6 +14,7 @@ from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Service, Snapshot, Task
 from backends.model.guard import GUARD_PREFIX
 from backends.model.spec import as_object, nested
+from backends.model.storage import short_name
 from backends.nodes.volumes import guard_service
 from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import can_leave_data
@@ -164,7 +165,7 @@ async def with_drained_guards(compiled: Compiled, inspector: Inspector) -> Compi
 
 
 def _names(volumes: NodeVolumes) -> str:
-    return listing(sorted({name for own in volumes.values() for name in own}), 8)
+    return listing(sorted({short_name(name) for own in volumes.values() for name in own}), 8)
 
 
 def guard_facts(volumes: NodeVolumes, until: str = "") -> tuple[tuple[str, str], ...]:

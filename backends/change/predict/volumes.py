@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import posixpath
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
@@ -18,12 +17,8 @@ from backends.change.steps import filters, query, segment
 from backends.model import MountSpec, Service
 from backends.model.container import TASK_LABEL
 from backends.model.spec import Spec, as_object, nested
+from backends.model.storage import is_generated
 from backends.util.errors import BackendError
-
-
-def is_generated(name: str) -> bool:
-    """Returns whether a volume name looks like one that Docker generates for anonymous volumes: 64 hex digits."""
-    return re.fullmatch(r"[0-9a-f]{64}", name) is not None
 
 
 def mounts_of(host_config: Spec) -> list[MountSpec]:

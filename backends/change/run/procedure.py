@@ -155,6 +155,8 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         """If set, however the procedure ends, it is left to ``recover`` with this message."""
         self.interfered = asyncio.Event()
         """Set once someone else has started a held service. ``failures`` then says what happened."""
+        self.bears_interference = False
+        """If set, such a start no longer ends the steps, but still fails the procedure."""
         self._verb = verb
         self._state = state
         self._journal = journal
@@ -275,7 +277,8 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         if harm not in self.failures:
             self.progress(harm)
             self.failures.append(harm)
-            self.interfered.set()
+            if not self.bears_interference:
+                self.interfered.set()
 
     async def guard(self, volumes: NodeVolumes, like: Spec | None = None) -> None:
         """Keeps a prune from deleting volumes until the procedure has ended. ``like`` creates a missing one.

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from backends.change.guarding.planning import volumes_in_use
 from backends.change.overrides.applying import held, starting
 from backends.change.overrides.interference import scale_warning, started_elsewhere
 from backends.change.overrides.override import OverrideKind, holder, released
@@ -28,6 +27,7 @@ from backends.change.transfer.users import (
     is_reproducible,
     owner_name,
     placed,
+    volumes_to_guard,
 )
 from backends.model import STOPPED_LABEL, Container
 from backends.model.spec import Spec, forced, nested, replicas
@@ -77,17 +77,8 @@ async def warn_if_killed(run: ProcedureRun, name: str, node_id: str, container_i
 
 
 async def _guard(run: ProcedureRun, users: DataUsers) -> None:
-    """A stopped service or container leaves all its volumes unused, not only those that are copied."""
     tasks = [task for user in users.services for task in await run.tasks(user.id)]
-    volumes = volumes_in_use(tasks, run.prepared.snapshot)
-    for place in users.places:
-        if users.names and place.kind == "volume":
-            volumes.setdefault(place.node, set()).add(place.name)
-    for user in users.containers:
-        details = await inspect(await run.cluster.engine_at(user.node), "containers", user.id)
-        names = {mount["Name"] for mount in nested(details, "Mounts") or () if mount["Type"] == "volume"}
-        volumes.setdefault(user.node, set()).update(names)
-    await run.guard(volumes)
+    await run.guard(volumes_to_guard(users, tasks, run.prepared.snapshot))
 
 
 async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:

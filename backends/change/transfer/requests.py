@@ -9,6 +9,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section, Source
 from backends.change.deploy.requests import StackStart
 from backends.change.request import Request, SingleTargetRequest
+from backends.change.transfer.archive.suffixes import CODECS
 
 if TYPE_CHECKING:
     from backends.change.transfer.archive.earlier import EarlierBackup
@@ -51,7 +52,7 @@ class Backup(SingleTargetRequest):
                 types.STRING,
                 "For a directory; a file is compressed if it ends in .gz or .zst",
                 Section.BASIC,
-                choices=("gzip", "zstd"),
+                choices=CODECS,
             ),
             Flag(
                 "replace", types.BOOL, "Replace FILE even with an empty, far smaller or displaced copy", Section.BASIC

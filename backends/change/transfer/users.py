@@ -32,6 +32,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
 from backends.state.slots import has_finished
+from backends.util.wording import listing
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -75,6 +76,7 @@ class ContainerUser:
     name: str
     node: str
     grace: float = DEFAULT_GRACE
+    volumes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,7 +222,8 @@ async def _container_user(engine: Engine, node_id: str, container: Container) ->
     if nested(details, "HostConfig", "AutoRemove"):
         raise refuse(f"{container.name} uses the data, and a stop would remove it (--rm)", "", "stop it yourself first")
     stop_timeout = nested(details, "Config", "StopTimeout") or 0
-    return ContainerUser(container.id, container.name, node_id, grace=max(DEFAULT_GRACE, stop_timeout))
+    names = tuple(mount.name for mount in container.mounts if mount.type == "volume")
+    return ContainerUser(container.id, container.name, node_id, grace=max(DEFAULT_GRACE, stop_timeout), volumes=names)
 
 
 def placed(tasks: Iterable[Task]) -> list[Task]:
@@ -310,6 +313,17 @@ def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
     return tuple({*volumes_in_use(tasks, snapshot), *volume_nodes, *container_nodes})
 
 
+def volumes_to_guard(users: DataUsers, tasks: Iterable[Task], snapshot: Snapshot) -> dict[str, set[str]]:
+    """A stopped service or container leaves all its volumes unused, not only those that are copied."""
+    by_node = volumes_in_use(tasks, snapshot)
+    for place in users.places:
+        if users.names and place.kind == "volume":
+            by_node.setdefault(place.node, set()).add(place.name)
+    for user in users.containers:
+        by_node.setdefault(user.node, set()).update(user.volumes)
+    return by_node
+
+
 def downtime_facts(
     users: DataUsers, snapshot: Snapshot, moving: Collection[str] = (), *, with_guards: bool = True
 ) -> Iterator[tuple[str, str]]:
@@ -318,7 +332,9 @@ def downtime_facts(
     yield from log_facts([user.name for user in stopping if user.replicas])
     if with_guards:
         tasks = (task for user in stopping for task in relations(snapshot).tasks_of(user.id))
-        yield from guard_facts(volumes_in_use(tasks, snapshot))
+        yield from guard_facts(volumes_to_guard(users, tasks, snapshot))
+    if names := [user.name for user in users.containers]:
+        yield "unguarded", f"a container prune meanwhile would remove {listing(names, 8)}, as after docker stop"
     homes = {user.id: user.homes for user in stopping if user.name not in moving}
     staying = (service for service in snapshot.services.values() if service.id in homes)
     nodes = snapshot.nodes.values()

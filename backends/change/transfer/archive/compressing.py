@@ -6,9 +6,9 @@ import zlib
 from types import ModuleType
 from typing import BinaryIO, Protocol
 
+from backends.change.transfer.archive.suffixes import codec_of
 from backends.util.errors import BackendError
 
-_SUFFIXES = {".gz": "gzip", ".tgz": "gzip", ".zst": "zstd", ".tzst": "zstd"}
 #: The second form of zstd is a skippable frame, with which ``pzstd`` starts.
 _MAGICS = {b"\x1f\x8b": "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"\x50\x2a\x4d\x18": "zstd"}
 _MAGIC_SIZE = 4
@@ -43,7 +43,7 @@ def _zstd() -> ModuleType:
 
 def compressor_for(path: str) -> Compressor | None:
     """Chooses by the file's name. Raises ``BackendError``."""
-    codec = next((codec for suffix, codec in _SUFFIXES.items() if path.endswith(suffix)), "")
+    codec = codec_of(path)
     if codec == "zstd":
         zstd = _zstd()
         options = {zstd.CompressionParameter.compression_level: _FAST, zstd.CompressionParameter.checksum_flag: 1}

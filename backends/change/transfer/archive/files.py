@@ -16,13 +16,13 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.transfer.archive.compressing import BadStream, PlainStream, compressor_for
 from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.archive.suffixes import SUFFIXES
 from backends.change.transfer.archive.tar import MAGIC, ArchiveReader, ArchiveWriter, blocking
 from backends.model.wire import rfc3339
 from backends.util.errors import BackendError
 from backends.util.wording import listing, size
 
 PIPE = "-"
-SUFFIXES = (".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst")
 _TIME_IN_NAME = re.compile(r"-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z")
 #: Bytes that a compressed backup leaves free, or a tenth of the free space if that is less.
 _RESERVE = 256 << 20

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from backends.change.steps import inspect
 from backends.change.transfer.passing_writers import node_time
 from backends.model.api import Engine
+from backends.model.container import HEALTH_INTERVAL
 from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339
 from backends.state.feed.clock import Clock
@@ -23,7 +24,6 @@ _MARGIN = 3.0
 #: Seconds after which the pause goes ahead in any case.
 _MAX_WAIT = 15.0
 _POLL = 0.1
-_DEFAULT_INTERVAL = 30.0
 
 
 async def wait_for_gap(containers: Sequence[tuple[Engine, str]], clock: Clock) -> None:
@@ -46,7 +46,7 @@ async def _is_due(engine: Engine, container_id: str) -> bool:
 
 def is_check_due(details: Spec, now: float) -> bool:
     """Whether a container's next health check is running, or about to start."""
-    interval = (nested(details, "Config", "Healthcheck", "Interval") or 0) / 1e9 or _DEFAULT_INTERVAL
+    interval = (nested(details, "Config", "Healthcheck", "Interval") or 0) / 1e9 or HEALTH_INTERVAL
     ends = [probe.get("End") for probe in nested(details, "State", "Health", "Log") or ()]
     last = max(rfc3339.parse(text) or 0.0 for text in (nested(details, "State", "StartedAt"), *ends))
     return now > last + interval - min(_MARGIN, interval / 2)

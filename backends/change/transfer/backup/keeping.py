@@ -12,9 +12,10 @@ from dataclasses import dataclass
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.transfer.archive.earlier import read_earlier
-from backends.change.transfer.archive.files import PIPE, SUFFIXES, reading, resolved
+from backends.change.transfer.archive.files import PIPE, reading, resolved
 from backends.change.transfer.archive.manifest import Manifest, as_file_name
 from backends.change.transfer.archive.members import Contents
+from backends.change.transfer.archive.suffixes import NEW_SUFFIXES, SUFFIXES
 from backends.change.transfer.archive.tar import BadArchive
 from backends.change.transfer.archive.verifying import verify_file
 from backends.change.transfer.backup.comparing import is_far_smaller, joined, objections_to_copy, objections_to_plan
@@ -24,7 +25,6 @@ from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import size
 
-_SUFFIXES = {"": ".tar", "gzip": ".tar.gz", "zstd": ".tar.zst"}
 _TIME = "%Y%m%dT%H%M%SZ"
 
 
@@ -64,8 +64,8 @@ def _new_path(request: Backup, directory: str) -> str:
     moment = time.time()
     while True:
         base = os.path.join(directory, f"{_stem(request.name)}-{time.strftime(_TIME, time.gmtime(moment))}")
-        if not any(os.path.lexists(base + suffix) for suffix in _SUFFIXES.values()):
-            return base + _SUFFIXES[request.options.text("compress")]
+        if not any(os.path.lexists(base + suffix) for suffix in NEW_SUFFIXES.values()):
+            return base + NEW_SUFFIXES[request.options.text("compress")]
         moment += 1
 
 
@@ -93,7 +93,8 @@ async def shrinkage_cautions(file: str, manifest: Manifest) -> list[str]:
 
 async def _others(file: str, manifest: Manifest) -> dict[str, Manifest]:
     """Returns the other backups of the same thing beside ``file``, by path, oldest first."""
-    pattern = re.compile(rf"{re.escape(_stem(manifest.name))}-\d{{8}}T\d{{6}}Z\.tar(\.gz|\.zst)?")
+    suffixes = "|".join(map(re.escape, NEW_SUFFIXES.values()))
+    pattern = re.compile(rf"{re.escape(_stem(manifest.name))}-\d{{8}}T\d{{6}}Z({suffixes})")
     others = {}
     for entry in _entries(os.path.dirname(file)):
         if pattern.fullmatch(entry.name) and not entry.is_symlink() and entry.path != file:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import posixpath
 import time
@@ -16,7 +15,7 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.predict.inspector import Inspector
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup.narrowing import checked_path
-from backends.change.transfer.backup.selection import read_nodes
+from backends.change.transfer.backup.selection import read_nodes, read_reachable
 from backends.change.transfer.restore_scope import RestoreScope, Subtree
 from backends.model import Snapshot, Volume
 from backends.model.spec import Spec
@@ -151,13 +150,13 @@ async def _definition(original: NodeData, data: DataStore) -> Spec:
 async def _find(name: str, inspector: Inspector, cluster: Cluster) -> list[tuple[Volume, OldCopy]]:
     """A node that cannot be asked matters only if an old copy is missing."""
     ids = list(inspector.snapshot.nodes) or [inspector.snapshot.node_id]
-    errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
+    unread = await read_reachable(inspector, cluster, ids)
     known = _old_copies(inspector.snapshot)
     group = [(volume, copy) for volume, copy in known if copy.group == name]
     matches = group or [(volume, copy) for volume, copy in known if volume.name == name]
     if matches and all(len(group) >= copy.count for _, copy in group):
         return sorted(matches, key=lambda each: each[0].id)
-    if unread := [id for id, error in zip(ids, errors, strict=True) if error]:
+    if unread:
         await read_nodes(inspector, cluster, unread)  # raises one error for all of them, which offers the relay
         return await _find(name, inspector, cluster)
     if not matches:

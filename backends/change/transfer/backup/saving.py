@@ -133,6 +133,7 @@ class _BackupSteps:
     async def check_writers(self, run: BackupRun) -> None:
         if self._stops:
             await check_stopped(run, run.state.users)
+            run.bears_interference = True  # the copy is good, whatever a deploy does from here on
         elif self._manifest.paused:
             run.try_save(paused=())
             await self._copies.check_pause()

@@ -69,7 +69,7 @@ async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) ->
         volumes.add(name)
     unread_nodes: set[str] = set()
     if not matches and name not in volumes:
-        unread_nodes = await _read_reachable(inspector, cluster, _possible_nodes((), inspector.snapshot))
+        unread_nodes = await read_reachable(inspector, cluster, _possible_nodes((), inspector.snapshot))
     volumes |= {volume.name for volume in inspector.snapshot.volumes.values()}
 
     members = [service for group in matches.values() for service in group]
@@ -94,7 +94,7 @@ def _stack_or_service(name: str, wanted_type: str, services: Collection[Service]
     return {kind: members for kind, members in candidates.items() if members and wanted_type in ("", kind)}
 
 
-async def _read_reachable(inspector: Inspector, cluster: Cluster, ids: Sequence[str]) -> set[str]:
+async def read_reachable(inspector: Inspector, cluster: Cluster, ids: Sequence[str]) -> set[str]:
     """Returns the IDs of the nodes that could not be read."""
     errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
     return {id for id, error in zip(ids, errors, strict=True) if error}
@@ -193,7 +193,7 @@ async def source_nodes(
     known = copies_to_read(data, users, inspector.snapshot)
     is_located = users and known and any(copy.in_use for copy in data.copies)
     await read_nodes(inspector, cluster, known)
-    searched = [] if is_located else await _search(name, users, inspector, cluster)
+    searched = [] if is_located else await _search(name, users, known, inspector, cluster)
 
     snapshot = inspector.snapshot
     data = store(snapshot, name)
@@ -211,10 +211,12 @@ async def source_nodes(
     return nodes[:1] if data.sharing == "shared" else nodes
 
 
-async def _search(name: str, users: Sequence[Service], inspector: Inspector, cluster: Cluster) -> list[str]:
+async def _search(
+    name: str, users: Sequence[Service], already_read: Collection[str], inspector: Inspector, cluster: Cluster
+) -> list[str]:
     """Reads the nodes that may have a copy, and returns their IDs. Leaves out an unreachable one if that is safe."""
     possible = _possible_nodes(users, inspector.snapshot)
-    unread = await _read_reachable(inspector, cluster, possible)
+    unread = await read_reachable(inspector, cluster, [id for id in possible if id not in already_read])
     data = store(inspector.snapshot, name)
     if not _can_do_without(unread, data, users, inspector.snapshot):
         await read_nodes(inspector, cluster, unread)  # which raises, and lets the UI offer a way to connect

@@ -6,7 +6,6 @@ so they become advice.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -21,6 +20,7 @@ from backends.diagnosis.why.containers.changes import ContainerChange, can_join_
 from backends.diagnosis.why.containers.compose_file import file_lines, up_command
 from backends.diagnosis.why.diagnosis import Diagnosis
 from backends.model import RUNNING, Container, MountSpec, Snapshot
+from backends.model.storage import is_generated
 from backends.state.projects import service_of
 from backends.util import quoting
 from backends.util.wording import listing
@@ -117,7 +117,7 @@ def _live_steps(changes: list[ContainerChange], container: Container, case: Cont
 def _recreating(changes: list[ContainerChange], container: Container) -> str:
     if container.project:
         return f"Change the Compose file, and then run: {up_command(container)}"
-    anonymous = (one for one in container.mounts if re.fullmatch("[0-9a-f]{64}", one.name))
+    anonymous = (one for one in container.mounts if is_generated(one.name))
     kept = " ".join(quoting.join(("-v", f"{one.name}:{one.destination}")) for one in anonymous)
     flags = ", ".join(_run_flag(change) for change in changes)
     recreating = f"Create {container.name} again, which loses the files outside its volumes, {flags}"

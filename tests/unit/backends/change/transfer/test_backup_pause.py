@@ -285,7 +285,11 @@ async def test_a_container_that_shares_a_stopped_ones_namespace_restarts_after_i
     vpn = swarm.container("vpn")
     swarm.container("app", "other")["HostConfig"][mode] = f"container:{vpn['Id']}"
     swarm.container("bystander", "other")
-    await swarm.do(f"backup tables {file}")
+    prepared = await swarm.plan(f"backup tables {file}")
+    facts = dict(prepared.plan.facts)
+    assert "the volumes other and tables against a prune" in facts["guards"]
+    assert "would remove vpn and app" in facts["unguarded"]
+    await swarm.do(prepared)
     assert {"stopping vpn and app", "starting vpn and app"} <= set(swarm.steps)
 
 

@@ -8,6 +8,7 @@ import copy
 import pytest
 
 from backends.change.run.procedure import ProcedureRun
+from backends.change.transfer.archive.verifying import verify_file
 from backends.change.transfer.backup import saving
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model.spec import replicas
@@ -65,6 +66,28 @@ async def test_a_service_that_starts_elsewhere_is_returned_at_once(swarm, tmp_pa
     assert f"only in tables on {TARGET}" in result.message
     await swarm.assert_on(SOURCE)
     assert spec_of(swarm)["TaskTemplate"]["ContainerSpec"]["Env"] == ["RELEASE=2"]
+
+
+async def test_a_deploy_after_the_copy_does_not_cost_the_backup(swarm, tmp_path):
+    # GIVEN a deploy that sends the service away just as the backup is about to start it
+    file = on(TARGET, spec_of(swarm))
+    start = saving.start_in_order
+
+    async def start_after_deploy(run, *arguments):
+        await deploy(swarm, file)
+        await run.service(run.state.users.services[0].id)
+        await start(run, *arguments)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(saving, "start_in_order", start_after_deploy)
+        result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    # THEN the command reports that, but the file is complete
+    assert not result.ok
+    assert "db backed up to" in result.message
+    assert "Someone updated db meanwhile" in result.message
+    await verify_file(f"{tmp_path}/db.tar")
+    await swarm.assert_on(SOURCE)
 
 
 async def test_a_service_that_is_scaled_up_while_its_data_is_replaced_fails_the_restore(swarm, tmp_path):

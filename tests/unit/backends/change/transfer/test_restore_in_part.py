@@ -11,14 +11,16 @@ import pytest
 
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
+from backends.change.predict.inspector import Inspector
 from backends.change.request import render
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup.narrowing import narrowed
+from backends.change.transfer.backup.selection import read_nodes
 from backends.change.transfer.backup.service_copies import Renaming, copy_of
 from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.restore_scope import Subtree
 from backends.change.volume.verbs import prune_exemption
-from backends.model import STACK_LABEL
+from backends.model import STACK_LABEL, Key, Kind
 from backends.model.guard import GUARD_LABEL
 from backends.nodes.volumes.container import StepFailed
 from backends.nodes.volumes.data import NodeData
@@ -28,7 +30,9 @@ from backends.state.data.stores import store
 from backends.util.errors import BackendError
 from tests.applying import apply
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, NFS, SHARED, Killed
+from tests.unit.backends.change.small_swarm import HOME, NFS, OTHER, SHARED, TABLES, Killed
+from tests.unit.tui.actions.support import on
+from tui.actions.data import DATA
 
 swarm = small_swarm.swarm
 SAVED = {"a/one": b"saved", "a/two": b"saved", "b": b"saved"}
@@ -168,6 +172,28 @@ def test_a_copy_shares_no_traffic_and_no_writable_storage():
         *("the data in /srv/up", "the mount of /run/docker.sock"),
         *("network edge", "port 8080", "proxy routes"),
     )
+
+
+async def test_the_menu_brings_back_only_the_old_copy_under_the_cursor(swarm):
+    # GIVEN a restore that has replaced a volume on two nodes
+    for node in (HOME, OTHER):
+        swarm.write(SAVED, node)
+    await swarm.create("db", f"--mode global {TABLES}")
+    await swarm.do(f"backup --live db {swarm.folder}/db.tar")
+    for node in (HOME, OTHER):
+        swarm.write(TODAY, node)
+    await swarm.do(f"restore --data-only {swarm.folder}/db.tar")
+    inspector = Inspector(swarm.cluster.snapshot, swarm.cluster.engine)
+    await read_nodes(inspector, swarm.cluster, inspector.snapshot.nodes)
+    key = Key(Kind.VOLUME, f"{swarm.world.find('node', HOME)['ID']}/{old_copies(swarm)[0]}")
+
+    # WHEN the user chooses "bring back" on one of the two old copies
+    context = on(key, view="volumes", snapshot=inspector.snapshot)
+    next(action for action in DATA if action.id == "data.bring-back").run(context)
+    ((_, (line,), *_),) = context.ui.calls
+    await swarm.do(line.removeprefix("dnet-tui "))
+
+    assert (swarm.data(HOME), swarm.data(OTHER)) == (TODAY, SAVED)
 
 
 async def test_an_old_copy_stays_until_it_is_removed(swarm, file):
