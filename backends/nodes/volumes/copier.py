@@ -19,7 +19,7 @@ from backends.model.relay import HELPER
 from backends.nodes.volumes.container import isolation
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import Measurement
-from backends.nodes.watchdog import DOCKER_SOCKET, Watchdog
+from backends.nodes.watchdog import DOCKER_SOCKET, Watchdog, WatchdogError
 from backends.util.errors import ApiError, BackendError
 
 JOB = "copier"
@@ -30,6 +30,9 @@ _RESERVE = 256 << 20
 #: Rates per second of a modest SSD, for estimates.
 _COPY_BYTES, _COPY_ENTRIES = 200e6, 5000
 _PAUSE_SECONDS = 1.0
+#: With cgroup v1, runc gives up with these words if a busy node is slow to run every thread. Nothing is frozen then.
+_TOO_BUSY = "unable to freeze"
+_PAUSE_ATTEMPTS = 5
 
 _PROGRAM = r"""
 writers=$*
@@ -48,7 +51,12 @@ on_start() {
     done
     [ -n "$writers" ] || on_k
 }
-on_p() { : >/tmp/paused; began=$(clock); timeout 10 docker pause $writers >/dev/null && echo $began; }
+still_running() { for id in $writers; do case $paused in *$id*) ;; *) echo $id ;; esac; done; }
+# It can be asked again after a failure. docker prints the IDs that it has paused.
+on_p() {
+    : >/tmp/paused; began=${began:-$(clock)}
+    paused="$paused $(timeout 10 docker pause $(still_running))" && echo $began
+}
 on_F() { fingerprint >/tmp/before; }
 # The data may have grown since it was measured, or another backup may be copying too.
 on_C() {
@@ -153,7 +161,16 @@ class Copier:
 
     async def pause(self) -> None:
         with _explained("pause the writers", self.node):
-            self._paused_at = float((await self._watchdog.ask("p")).split()[0])
+            self._paused_at = float((await self._ask_to_pause()).split()[0])
+
+    async def _ask_to_pause(self) -> str:
+        for _ in range(_PAUSE_ATTEMPTS - 1):
+            try:
+                return await self._watchdog.ask("p")
+            except WatchdogError as error:
+                if _TOO_BUSY not in str(error):
+                    raise
+        return await self._watchdog.ask("p")
 
     async def remember_files(self) -> None:
         """Call it before the data is copied or read."""

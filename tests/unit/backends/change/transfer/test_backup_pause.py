@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import copy
+import os
 import shutil
+import subprocess
 import tarfile
 
 import pytest
@@ -16,6 +18,7 @@ from backends.change.transfer.container_commands import arguments
 from backends.demo import container_ops
 from backends.demo.handlers.copier import DISK_SIZE, CopierProgram
 from backends.model.relay import HELPER
+from backends.nodes.volumes import copier
 from backends.nodes.volumes.copier import CopySpace
 from backends.nodes.volumes.measurement import Measurement
 from backends.util.errors import Unreachable
@@ -104,6 +107,35 @@ async def test_no_node_copies_before_all_have_paused(swarm, file, monkeypatch):
     on_request(monkeypatch, "F", lambda _: steps.append("copy"))
     await swarm.do(f"backup --pause shop {file}")
     assert steps == ["pause", "pause", "copy", "copy"]
+
+
+@pytest.mark.parametrize(
+    ("errors", "succeeds"),
+    [(["unable to freeze"] * 4, True), (["unable to freeze"] * 5, False), (["is already paused"], False)],
+)
+async def test_a_pause_is_tried_again_only_while_the_node_is_too_busy(swarm, file, monkeypatch, errors, succeeds):
+    await swarm.create_db()
+    left = list(errors)
+
+    def refuse(_):
+        if left:
+            raise ValueError(left.pop())
+
+    on_request(monkeypatch, "p", refuse)
+    result = await swarm.run(f"backup --pause db {file}")
+    assert (result.ok, file.exists(), paused(swarm)) == (succeeds, succeeds, [])
+
+
+def test_a_second_attempt_pauses_only_the_containers_that_still_run(tmp_path):
+    docker = tmp_path / "docker"
+    docker.write_text(
+        f'#!/bin/sh\necho "$*" >>{tmp_path}/calls\n[ $# = 2 ] && echo $2 || {{ echo $2; echo $4; exit 1; }}\n'
+    )
+    docker.chmod(0o755)
+    program = copier._PROGRAM.replace("/tmp/", f"{tmp_path}/") + "on_p || on_p"
+    environment = {"PATH": f"{tmp_path}:{os.defpath}"}
+    subprocess.run(["sh", "-c", program, "sh", "aa", "bb", "cc"], env=environment, check=True, capture_output=True)
+    assert (tmp_path / "calls").read_text().splitlines() == ["pause aa bb cc", "pause bb"]
 
 
 async def test_without_room_only_that_node_waits_for_the_transfer(swarm, file):
