@@ -36,11 +36,13 @@ _CLIENTS = {
     "postgres": "$BIN/psql -qAtX -v ON_ERROR_STOP=1 -h postgres -U postgres",
     "mariadb": "mariadb --unbuffered --skip-reconnect -N -h mariadb shop",
 }
-#: Keeps one connection from another node, and reports if it ends.
+#: Keeps one connection from another node, and reports if it ends. A new task writes new IDs.
 _CLIENT = """exec 8<> <(:)
 until echo 'SELECT 1;' | {client} >/dev/null; do sleep 0.2; done
-for ((n = 1; ; n++)); do echo "INSERT INTO orders VALUES ('remote-$n') RETURNING id;"; read -t 0.02 -u 8; done |
-  {{ {client} >>$WITNESS/rows; touch $WITNESS/lost; }}
+for ((n = 1; ; n++)); do
+  echo "INSERT INTO orders VALUES ('remote-$HOSTNAME-$n') RETURNING id;"
+  read -t 0.02 -u 8
+done | {{ {client} >>$WITNESS/rows; touch $WITNESS/lost; }}
 """
 
 
@@ -58,7 +60,25 @@ class Shop:
         def has_written(name: str) -> bool:
             return any(row.startswith("remote") or name not in _CLIENTS for row in self.rows(name)[earlier[name] :])
 
-        wait_for(lambda: all(map(has_written, _HOMES)), "new rows in every database", timeout)
+        try:
+            wait_for(lambda: all(map(has_written, _HOMES)), "new rows in every database", timeout)
+        except TimeoutError as error:
+            error.add_note(f"without new rows: {[name for name in _HOMES if not has_written(name)]}")
+            error.add_note(f"lost connections: {self.lost_connections()}")
+            error.add_note(self.lab.manager.docker("stack", "ps", "--no-trunc", "shop"))
+            for node in self.lab.engines:
+                error.add_note(node.engine_log(10))
+            raise
+
+    def wait_for_health(self) -> None:
+        """After a pause, Docker calls a container healthy only once a new check has passed."""
+
+        def is_healthy(service: str, node: LabNode) -> bool:
+            states = [node.api("GET", f"/containers/{id}/json")["State"] for id in node.containers_of(service)]
+            return [state["Health"]["Status"] for state in states] == ["healthy"]
+
+        homes = {f"shop_{name}": self.lab.nodes[home] for name, home in _HOMES.items()}
+        wait_for(lambda: all(map(is_healthy, homes, homes.values())), "a passed check of every database", 120)
 
     def services(self) -> object:
         """All that a restart or an update would change."""
@@ -104,6 +124,8 @@ def _project(witness: Path) -> dict[str, object]:
 def deployed() -> Iterator[Shop]:
     with swarm("manager1", "worker1", "worker2") as lab, tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         witness = Path(folder)
+        # On a busy machine, Swarm must not replace tasks for a late heartbeat.
+        lab.manager.docker("swarm", "update", "--dispatcher-heartbeat=1m")
         for node in lab.engines:
             engine_api.request(node.socket, "POST", "/images/load?quiet=1", upload=database_images.archive())
         for name in _HOMES:
@@ -123,6 +145,10 @@ def shop(deployed: Shop) -> Shop:
     deployed.lab.repair()
     deployed.lab.wait_ready(180)
     deployed.wait_for_rows(120)
+    deployed.wait_for_health()
+    for name in deployed.lost_connections():  # between two tests, where no backup runs
+        print(f"The client of {name} has connected again.")
+        (deployed.witness / name / "lost").unlink()
     return deployed
 
 
@@ -171,6 +197,7 @@ def test_a_paused_backup_restores_intact_and_disturbs_nobody(shop: Shop, way: st
     assert finish(process)[0] == 0
     # THEN no connection is lost, no task or spec has changed, and no copy remains
     shop.wait_for_rows(60)
+    shop.wait_for_health()
     assert (shop.lost_connections(), shop.services()) == ([], before)
     shop.wait_for_cleanup()
     # and the backup is intact, and has every row that was acknowledged before the pause
@@ -215,7 +242,8 @@ def test_the_node_unpauses_by_itself(shop: Shop, way: str, fault: str) -> None:
     with _no_room(node):
         # GIVEN a database that stays paused for a receiver that reads nothing
         process = start(lab, "backup", *flags, "--pause", "shop_postgres", "-", stderr=subprocess.PIPE)
-        wait_for(lambda: shop.is_paused(node), "the pause", 120)
+        wait_for(lambda: shop.is_paused(node) or process.poll() is not None, "the pause", 120)
+        assert process.poll() is None, process.stderr.read()
         # WHEN dnet-tui is killed or suspended, or its connections to the node drop every packet
         began = time.monotonic()
         with _dropping(lab.manager, node) if fault == "cut" else contextlib.nullcontext():
@@ -235,6 +263,7 @@ def test_the_node_unpauses_by_itself(shop: Shop, way: str, fault: str) -> None:
         print(process.stderr.read())
         assert process.wait(120) != 0
     assert finish(start(lab, "verify", piped.name))[0] == 1
+    shop.wait_for_health()
     assert (shop.lost_connections(), shop.services()) == ([], before)
     shop.wait_for_cleanup()
     # and the next backup needs no recover either
