@@ -25,8 +25,10 @@ from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 
-#: Timeout in seconds for asking a node whether it has the image and the volumes.
+#: Timeout in seconds for asking a node whether it has the image.
 _LOOKUP_TIMEOUT = 4.0
+#: The same if volumes are at stake. A busy node's first login can be slow, and elsewhere the copy gets empty ones.
+_VOLUME_LOOKUP_TIMEOUT = 15.0
 
 
 class _NodeDistance(IntEnum):
@@ -140,7 +142,7 @@ async def _read_holdings(cluster: Cluster, snapshot: Snapshot, service: Service,
         return None  # a lookup does not justify starting the relay service
     names = [expanded(mount.source, service) for mount in local_mounts(service, snapshot) if mount.type == "volume"]
     try:
-        async with asyncio.timeout(_LOOKUP_TIMEOUT):
+        async with asyncio.timeout(_VOLUME_LOOKUP_TIMEOUT if names else _LOOKUP_TIMEOUT):
             engine = await unprompted_engine(cluster, node.id)
             volumes = [name for name in names if await inspect(engine, "volumes", name)]
             image = await inspect(engine, "images", service.image)
