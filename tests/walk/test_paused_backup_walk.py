@@ -73,12 +73,12 @@ class Shop:
     def wait_for_health(self) -> None:
         """After a pause, Docker calls a container healthy only once a new check has passed."""
 
-        def is_healthy(service: str, node: LabNode) -> bool:
-            states = [node.api("GET", f"/containers/{id}/json")["State"] for id in node.containers_of(service)]
+        def is_healthy(name: str) -> bool:
+            node = self.lab.nodes[_HOMES[name]]
+            states = [node.api("GET", f"/containers/{id}/json")["State"] for id in node.containers_of(f"shop_{name}")]
             return [state["Health"]["Status"] for state in states] == ["healthy"]
 
-        homes = {f"shop_{name}": self.lab.nodes[home] for name, home in _HOMES.items()}
-        wait_for(lambda: all(map(is_healthy, homes, homes.values())), "a passed check of every database", 120)
+        wait_for(lambda: all(map(is_healthy, _HOMES)), "a passed check of every database", 120)
 
     def services(self) -> object:
         """All that a restart or an update would change."""
