@@ -21,7 +21,7 @@ ALLOWED = {
         pages/layers logs/feed data/uses.py:_has_started""",
     "the kernel, firewalls and tools on a node": """
         on_node/ diagnosis/firewall/ trace/suspects.py:length_filtered ip_routes_text nodes/volumes/container
-        files/swarm_files joining/ports ssh/engine_access trace/pair.py:Pair""",
+        files/swarm_files joining/ports ssh/engine_access trace/pair.py:Pair volumes/copier.py:Copier""",
     "logs, and the labels of proxies": """
         timeline/host_logs timeline/log_messages timeline/failures url/gather url/logged url/scheme
         state/exits why/stages/ why/log/""",

@@ -6,10 +6,9 @@ from functools import partial
 
 from backends.model import Key, Kind, Service, Snapshot
 from backends.state.data.old_copies import old_copy
-from backends.util.quoting import command_line
 from tui.actions.handlers import ChangeHandler, Prompts, needs_manager, program_command
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
-from tui.views.details.data import data_of, store_named
+from tui.views.details.data import bring_back_command, data_of, store_named
 
 
 def service_to_move(snapshot: Snapshot, key: Key) -> tuple[Service | None, str]:
@@ -41,13 +40,8 @@ def _is_old_copy(context: ActionContext) -> Applies:
 
 
 def _bring_back(context: ActionContext) -> ChangeLines:
-    """The name alone would also stand for the old copies on other nodes."""
-    key, snapshot = context.targets[0], context.snapshot
-    chosen = snapshot.volumes[key.id]
-    namesakes = (volume for volume in snapshot.volumes.values() if volume.name == chosen.name and old_copy(volume))
-    other_nodes = sorted(snapshot.node_name(volume.node_id) for volume in namesakes if volume.id != chosen.id)
-    left_out = [word for node in other_nodes for word in ("--node", f"{node}=")]
-    return ChangeLines((command_line("dnet-tui restore", *left_out, chosen.name),), (key,))
+    key = context.targets[0]
+    return ChangeLines((bring_back_command(context.snapshot.volumes[key.id], context.snapshot),), (key,))
 
 
 _data = partial(ActionSpec, changes=True, low_priority=True)

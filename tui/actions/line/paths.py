@@ -9,7 +9,6 @@ import socket
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from backends.change.transfer.archive.suffixes import SUFFIXES
 from backends.model import Snapshot
 from backends.nodes.local_machine import why_not_local
 from backends.util import folders, own_container
@@ -55,6 +54,8 @@ def paths(typed: str, file_type: YamlFileType | None = None) -> tuple[tuple[str,
 
 def backups(typed: str) -> dict[str, os.stat_result]:
     """Returns the tar files whose path starts with ``typed``: an exact match, then the newest first."""
+    from backends.change.transfer.archive.suffixes import SUFFIXES
+
     files, start = {}, folders.expand(typed)
     folder = start[: start.rfind("/") + 1]
     with contextlib.suppress(OSError, ValueError):

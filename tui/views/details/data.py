@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from backends.model import Service, Snapshot, Volume
-from backends.state.data.old_copies import OldCopy
+from backends.state.data.old_copies import OldCopy, old_copy
 from backends.state.data.stores import DataCopy, DataStore, store, stores_of
 from backends.state.grouping import Memo
+from backends.util.quoting import command_line
 from backends.util.wording import listing, size
 from tui.text.ago import ago
 from tui.text.span import Line, line, muted
@@ -82,6 +83,14 @@ def copy_state(data: DataStore, copy: DataCopy) -> Line:
 def last_use(copy: DataCopy, now: float) -> str:
     use = copy.last_use
     return "unknown" if use is None else f"{'now' if use.running else ago(use.end, now)} by {use.name}"
+
+
+def bring_back_command(chosen: Volume, snapshot: Snapshot) -> str:
+    """An old copy's name alone would also stand for those on other nodes."""
+    namesakes = (volume for volume in snapshot.volumes.values() if volume.name == chosen.name and old_copy(volume))
+    other_nodes = sorted(snapshot.node_name(volume.node_id) for volume in namesakes if volume.id != chosen.id)
+    left_out = [word for node in other_nodes for word in ("--node", f"{node}=")]
+    return command_line("dnet-tui restore", *left_out, chosen.name)
 
 
 def origin_text(copy: OldCopy, now: float) -> str:

@@ -17,6 +17,7 @@ from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.container import container_name, container_state_line, host_name
 from tui.views.details.data import (
+    bring_back_command,
     copies_block,
     copies_line,
     copy_of,
@@ -100,8 +101,9 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
     }
     if old := old_copy(copy.volume):
         facts["copy of"] = line(origin_text(old, ctx.now))
-        facts["restore"] = line(command_line("dnet-tui restore", volume.name))
-        facts["remove"] = line(command_line("dnet-tui do -- docker volume rm", volume.name))
+        facts["restore"] = line(bring_back_command(volume, ctx.snapshot))
+        on_node = ("--node", ctx.snapshot.node_name(volume.node_id)) if len(data.copies) > 1 else ()
+        facts["remove"] = line(command_line("dnet-tui do", *on_node, "--", "docker", "volume", "rm", volume.name))
         del facts["last used"], facts["storage"]
     for label, value in facts.items():
         sheet.fact(label, value)

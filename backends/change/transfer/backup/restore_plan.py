@@ -392,7 +392,12 @@ def plan(request: Restore, snapshot: Snapshot, compiled: Compiled | None) -> Pla
 
 def _summary(manifest: Manifest, scope: RestoreScope, state: RestoreState) -> Iterator[str]:
     source = "the old copy" if scope.old_copies else f"the {manifest.kind} {manifest.name}"
-    chosen = scope.manifest if scope.has_specs else structs.replace(scope.manifest, services={})
+    paths = {target.path for target in state.targets}
+    chosen = structs.replace(
+        scope.manifest,
+        services=scope.manifest.services if scope.has_specs else {},
+        parts=tuple(part for part in scope.manifest.parts if part.path in paths),
+    )
     contents = "" if scope.subtrees else f": {chosen.contents}"
     if state.is_beside:
         yield f"Restores from {source} as of {manifest.created} under the new name {state.name}{contents}."

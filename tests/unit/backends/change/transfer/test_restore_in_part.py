@@ -28,11 +28,13 @@ from backends.nodes.volumes.measurement import Measurement
 from backends.state.data.old_copies import OLD_COPY_LABEL
 from backends.state.data.stores import store
 from backends.util.errors import BackendError
+from backends.util.wording import size
 from tests.applying import apply
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, NFS, OTHER, SHARED, TABLES, Killed
-from tests.unit.tui.actions.support import on
+from tests.unit.tui.actions.support import on, render_context
 from tui.actions.data import DATA
+from tui.views.details.storage import volume_detail
 
 swarm = small_swarm.swarm
 SAVED = {"a/one": b"saved", "a/two": b"saved", "b": b"saved"}
@@ -191,9 +193,16 @@ async def test_the_menu_brings_back_only_the_old_copy_under_the_cursor(swarm):
     context = on(key, view="volumes", snapshot=inspector.snapshot)
     next(action for action in DATA if action.id == "data.bring-back").run(context)
     ((_, (line,), *_),) = context.ui.calls
-    await swarm.do(line.removeprefix("dnet-tui "))
+    prepared = await swarm.plan(line.removeprefix("dnet-tui "))
+    await swarm.do(prepared)
 
+    # THEN the plan counts only that one, and the other node keeps its data
+    assert f": {size(prepared.compiled.request.manifest.parts[0].size)} of data." in " ".join(prepared.plan.lines)
     assert (swarm.data(HOME), swarm.data(OTHER)) == (TODAY, SAVED)
+    # and the details have shown commands for that node alone
+    detail = repr(volume_detail(inspector.snapshot.volumes[key.id], render_context(inspector.snapshot), 200, full=True))
+    assert line in detail
+    assert f"dnet-tui do --node {HOME} -- docker volume rm" in detail
 
 
 async def test_an_old_copy_stays_until_it_is_removed(swarm, file):
