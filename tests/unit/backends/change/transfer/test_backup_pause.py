@@ -7,21 +7,34 @@ import os
 import shutil
 import subprocess
 import tarfile
+from types import SimpleNamespace
 
 import pytest
 
 from backends.change.effects import RiskLevel
+from backends.change.line import parse_line
 from backends.change.outline import outline
-from backends.change.transfer.backup import health_gaps, label_commands
+from backends.change.plan_summary import PlanSummary
+from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.backup import (
+    backup_plan,
+    copying,
+    health_gaps,
+    keeping,
+    label_commands,
+    saving,
+    selection,
+)
 from backends.change.transfer.backup.label_commands import LABEL
 from backends.change.transfer.container_commands import arguments
 from backends.demo import container_ops
 from backends.demo.handlers.copier import DISK_SIZE, CopierProgram
+from backends.model import EMPTY
 from backends.model.relay import HELPER
 from backends.nodes.volumes import copier
 from backends.nodes.volumes.copier import CopySpace
 from backends.nodes.volumes.measurement import Measurement
-from backends.util.errors import Unreachable
+from backends.util.errors import BackendError, Unreachable
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, cancel
 
@@ -393,3 +406,69 @@ async def test_a_stopped_service_needs_every_node_on_which_it_may_have_run(swarm
     with pytest.raises(Unreachable, match=f"{OTHER} refuses SSH"):
         await swarm.plan(f"backup db {file}")
     await swarm.do(f"backup --from {HOME} db {file}")
+
+
+def test_a_backup_without_its_draft_has_only_a_title():
+    assert backup_plan.plan(parse_line("dnet-tui backup db a.tar"), EMPTY, None) == PlanSummary("Back up db", ())
+
+
+async def test_a_paused_backup_plans_no_stop(swarm, file):
+    await swarm.create_db()
+    prepared = await swarm.plan(f"backup --pause db {file}")
+    assert "Stops" not in " ".join(prepared.plan.lines)
+
+
+def test_a_lack_of_inodes_is_named():
+    data = [Measurement(exists=True, bytes=1, entries=100)]
+    assert "too few free inodes" in copying._lack_of_room(HOME, CopySpace(0, 12 << 30, 50, (False,)), data)
+
+
+async def test_a_node_that_only_pauses_gets_no_copy(swarm, file):
+    for node in (HOME, OTHER):
+        swarm.write(OLD, node, "files", options=NFS)
+    await swarm.create("web", f"--mode global {SHARED}")
+    state = (await swarm.plan(f"backup --pause web {file}")).compiled.procedure
+    assert (len(state.writers), len(state.copies)) == (2, 1)
+
+
+async def test_a_container_without_a_health_check_is_paused_at_once(swarm):
+    container = swarm.container("plain")
+    container["State"]["StartedAt"] = "2020-01-01T00:00:00Z"
+    engine = await swarm.cluster.engine_at(swarm.world.find("node", HOME)["ID"])
+    assert [await health_gaps._is_due(engine, id) for id in (container["Id"], "gone")] == [False, False]
+
+
+async def test_a_backup_is_completed_although_its_service_cannot_be_started(swarm, file, monkeypatch):
+    async def start_in_order(*_):
+        raise BackendError("db was not started.")
+
+    await swarm.create_db()
+    monkeypatch.setattr(saving, "start_in_order", start_in_order)
+    result = await swarm.run(f"backup db {file}")
+    assert (result.ok, saved(file)) == (False, OLD)
+    assert "db was not started." in result.text
+
+
+async def test_a_node_that_cannot_confirm_the_end_of_a_pause_is_named(swarm, file, monkeypatch):
+    await swarm.create_db()
+    on_request(monkeypatch, "C", lambda program: (cut_off(swarm, monkeypatch, HOME), fail(program)))
+    assert "home was not reached, and unpauses by itself" in (await swarm.run(f"backup --pause db {file}")).text
+
+
+async def test_a_label_that_the_plan_did_not_show_is_ignored(swarm, file):
+    await swarm.create_db()
+    prepared = await swarm.plan(f"backup --pause db {file}")
+    swarm.container("late", writes=False, labels={LABEL: "false"})
+    await swarm.do(prepared)
+    assert not [step for step in swarm.steps if step.startswith("running the command")]
+
+
+def test_an_unread_node_with_the_current_copy_cannot_be_left_out():
+    copies = (SimpleNamespace(node_id="unread"),)
+    data = SimpleNamespace(copies=copies, state_of=lambda _: "current")
+    assert not selection._can_do_without({"unread"}, data, (), EMPTY)
+
+
+async def test_a_surplus_file_that_has_gone_raises_no_objection(file):
+    new = keeping.NewBackup(str(file), Manifest(kind="volume", name="tables"), {}, 0)
+    assert await keeping._objections(f"{file}.gone", new, EMPTY) == []

@@ -9,9 +9,13 @@ from dataclasses import replace
 
 import pytest
 
+from backends.change.line import parse_line
+from backends.change.plan_summary import PlanSummary
 from backends.change.transfer.archive.members import SavedFile
-from backends.change.transfer.rehearsal import proving, run
+from backends.change.transfer.rehearsal import proving, removing, run
+from backends.change.transfer.rehearsal.plan import plan
 from backends.change.transfer.rehearsal.state import TrialVolume
+from backends.model import EMPTY, Task
 from backends.model.guard import GUARD_LABEL
 from backends.model.rehearsal import REHEARSAL_PREFIX
 from backends.nodes.volumes.data import NodeData
@@ -287,3 +291,106 @@ def test_no_bind_mount_leads_through_a_link():
     run._refuse_link(volume, SavedFile("cur", stat.S_IFLNK, 0, 0, "/srv/live"))
     with pytest.raises(BackendError, match="/srv/app/current, but the backup has only a symbolic link"):
         run._refuse_link(volume, SavedFile("current", stat.S_IFLNK, 0, 0, "/srv/live"))
+
+
+async def test_a_check_that_passes_but_ends_the_server_fails_the_rehearsal(swarm, file, monkeypatch):
+    async def run_in(*_, **__):
+        swarm.finish(next(name for name in leftovers(swarm) if name.endswith("db1")), 1)
+        return 0, ""
+
+    await backed_up_db(swarm, file)
+    monkeypatch.setattr(proving, "run_in", run_in)
+    assert "db ended on home with exit 1" in (await swarm.run(f"restore --rehearse --check true {file}")).text
+
+
+@pytest.mark.parametrize(
+    ("state", "error", "words"),
+    [
+        (None, "", "did not become healthy on home in time (new)"),
+        ("starting", "", "did not become healthy on home in time (starting)"),
+        ("failed", "task: non-zero exit (137): dockerexec: unhealthy container", "failed its health check on home"),
+    ],
+)
+async def test_a_copy_that_never_gets_healthy_fails_the_rehearsal(swarm, file, monkeypatch, state, error, words):
+    async def tasks_of(engine, ids):
+        swarm.expire_waits()
+        return [
+            Task(id="task", service_id=id, state=state, desired_state="running", error=error) for id in ids if state
+        ]
+
+    await backed_up_db(swarm, file)
+    monkeypatch.setattr(proving, "tasks_of", tasks_of)
+    result = await swarm.run(f"restore --rehearse {file}")
+    assert (result.ok, leftovers(swarm)) == (False, [])
+    assert words in result.text
+
+
+async def test_objects_that_stay_are_reported_and_left_to_recover(swarm, file, monkeypatch):
+    async def keep(*_):
+        swarm.expire_waits()
+
+    await backed_up_db(swarm, file)
+    with monkeypatch.context() as patch:
+        patch.setattr(removing, "_delete", keep)
+        result = await swarm.run(f"restore --rehearse {file}")
+    assert "its engine does not remove the services" in result.text
+    assert (await swarm.recover(undo=True)).ok
+    assert leftovers(swarm) == []
+
+
+async def test_host_paths_become_parts_of_temporary_volumes(swarm, file, monkeypatch):
+    async def measure(data, measure=NodeData.measure):
+        return replace(await measure(data), exists=data.source != "/srv/gone")
+
+    swarm.write({"inner/a": b"a"}, name="/srv/app")
+    swarm.write({"a": b"a"}, name="/srv/app/inner")
+    swarm.write({"a": b"a"}, name="/srv/conf")
+    await backed_up_db(
+        swarm,
+        file,
+        "--mount type=bind,src=/srv/app,dst=/app --mount type=bind,src=/srv/app/inner,dst=/inner"
+        " --mount type=bind,src=/srv/conf,dst=/conf,ro --mount type=bind,src=/srv/gone,dst=/gone,ro",
+    )
+    monkeypatch.setattr(NodeData, "measure", measure)
+    prepared = await swarm.plan(f"restore --rehearse {file}")
+    sources = {mount["Target"]: mount["Source"] for mount in container(copies(prepared)["db"])["Mounts"]}
+    volumes = {volume.original: volume.name for volume in prepared.compiled.procedure.volumes}
+    assert sources == {
+        "/db": volumes["tables"],
+        "/app": volumes["/srv/app"],
+        "/inner": f"/var/lib/docker/volumes/{volumes['/srv/app']}/_data/inner",
+        "/conf": volumes["/srv/conf"],
+    }
+
+
+async def test_a_single_file_is_mounted_from_inside_its_temporary_volume(swarm, file, monkeypatch):
+    async def measure(data, measure=NodeData.measure):
+        return replace(await measure(data), is_file=data.source == "/srv/db.conf")
+
+    swarm.write({"": b"setting"}, name="/srv/db.conf")
+    await backed_up_db(swarm, file, "--mount type=bind,src=/srv/db.conf,dst=/c,ro")
+    monkeypatch.setattr(NodeData, "measure", measure)
+    _, mount = container(copies(await swarm.plan(f"restore --rehearse {file}"))["db"])["Mounts"]
+    assert (mount["Type"], mount["Source"].endswith("/_data/file")) == ("bind", True)
+
+
+async def test_shared_data_cannot_be_rehearsed_on_two_nodes(swarm, file):
+    for node in (HOME, OTHER):
+        swarm.write(OLD, node, "files", options=small_swarm.NFS)
+        swarm.write(OLD, node, f"own-{node}")
+        flags = f"--label com.docker.stack.namespace=shop {SHARED} --mount src=own-{node},dst=/own"
+        await swarm.create(f"shop_{node}", flags, on=node)
+    await swarm.do(f"backup --live shop {file}")
+    assert "Services on several nodes share files" in await swarm.refusal(f"restore --rehearse {file}")
+
+
+async def test_services_are_not_rehearsed_on_a_worker(tmp_path, monkeypatch, request):
+    async with small_swarm.small_swarm(tmp_path, monkeypatch, connect_to=HOME) as worker:
+        released = request.path.with_name("backup-format-1.tar")
+        assert "needs a swarm manager" in await worker.refusal(f"restore --rehearse {released}")
+
+
+def test_a_plan_without_its_draft_has_only_a_title():
+    assert plan(parse_line("dnet-tui restore --rehearse a.tar"), EMPTY, None) == PlanSummary(
+        "Rehearse restoring a.tar", ()
+    )

@@ -9,18 +9,22 @@ from dataclasses import replace
 
 import pytest
 
+from backends.change.cli.flag_error import BadCommand
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.request import render
+from backends.change.steps import Compiled
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
+from backends.change.transfer.backup import restore_plan
 from backends.change.transfer.backup.narrowing import narrowed
 from backends.change.transfer.backup.selection import read_nodes
 from backends.change.transfer.backup.service_copies import Renaming, copy_of
 from backends.change.transfer.backup.subtree import SubtreeFilter
 from backends.change.transfer.restore_scope import Subtree
 from backends.change.volume.verbs import prune_exemption
-from backends.model import STACK_LABEL, Key, Kind
+from backends.model import EMPTY, STACK_LABEL, Key, Kind
 from backends.model.guard import GUARD_LABEL
 from backends.nodes.volumes.container import StepFailed
 from backends.nodes.volumes.data import NodeData
@@ -32,6 +36,7 @@ from backends.util.wording import size
 from tests.applying import apply
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, NFS, OTHER, SHARED, TABLES, Killed
+from tests.unit.backends.change.transfer.test_backup_pause import cut_off
 from tests.unit.tui.actions.support import on, render_context
 from tui.actions.data import DATA
 from tui.views.details.storage import volume_detail
@@ -322,3 +327,74 @@ async def test_a_subtree_brings_the_contents_of_its_hard_links(step):
     with tarfile.open(fileobj=io.BytesIO(b"".join(chunks))) as tar:
         assert tar.getnames() == ["data", "data/a", f"data/a/{'x' * 200}", "data/b", "data/b/link"]
         assert tar.extractfile("data/b/link").read() == bytes(700)
+
+
+@pytest.mark.parametrize(
+    ("flags", "title"),
+    [("", "Restore shop"), ("--service db", "Restore shop_db"), ("--service db --as past", "Restore shop as past")],
+)
+async def test_the_plan_names_what_is_restored(swarm, file, flags, title):
+    assert (await swarm.plan(f"restore {flags} {file}")).plan.title == title
+
+
+def test_a_restore_without_its_draft_has_only_a_title_and_no_undo():
+    request = parse_line("dnet-tui restore a.tar")
+    assert restore_plan.plan(request, EMPTY, None) == PlanSummary("Restore a.tar", ())
+    assert restore_plan.undo(request, Compiled(request, ()), EMPTY) == Undo()
+
+
+def _bind(name, **fields):
+    return BackupPart(path=f"binds/{name.replace('/', '_')}", kind="bind", name=name, node="n", **fields)
+
+
+@pytest.mark.parametrize(
+    ("parts", "flags", "message"),
+    [
+        ((), "--data-only", "has no data for shop"),
+        ((_bind("/a", inner=(_bind("/a/b"), _bind("/a/c"))),), "--volume /a/b --volume /a/c", "saved as parts of /a"),
+        ((_bind("/a", is_file=True),), "--path b", "/a is a single file"),
+    ],
+)
+def test_choices_that_the_backup_cannot_serve_are_refused(parts, flags, message):
+    manifest = Manifest(kind="stack", name="shop", nodes={"n": SavedNode("n")}, parts=parts)
+    with pytest.raises(BadCommand) as refusal:
+        narrowed(manifest, parse_line(f"dnet-tui restore {flags} a.tar").options)
+    assert message in refusal.value.errors[0].message
+
+
+async def test_two_copies_do_not_share_a_name(swarm):
+    for path in ("/srv/a/b", "/srv/a-b"):
+        swarm.write(SAVED, name=path)
+    await swarm.create("web", "--mount type=bind,src=/srv/a/b,dst=/x --mount type=bind,src=/srv/a-b,dst=/y")
+    await swarm.do(f"backup --live web {swarm.folder}/web.tar")
+    assert "Two copies would have the name" in await swarm.refusal(f"restore --as past {swarm.folder}/web.tar")
+
+
+async def test_the_old_copy_of_a_path_takes_no_other_path(swarm, file):
+    await swarm.do(f"restore --volume files --path a {file}")
+    assert "has only one path already" in await swarm.refusal(f"restore --path b {old_copies(swarm)[0]}")
+
+
+async def test_an_old_copy_on_an_unreachable_node_is_not_called_missing(swarm, file, monkeypatch):
+    cut_off(swarm, monkeypatch, OTHER)
+    with pytest.raises(BackendError, match="other"):
+        await swarm.plan("restore shop.old-20200101-000000")
+
+
+async def test_one_of_several_old_copies_is_restored_by_its_own_name(swarm, file):
+    await swarm.do(f"restore --data-only {file}")
+    await swarm.do(f"restore {old_copies(swarm)[0]}")
+    assert data(swarm) == [SAVED, TODAY]
+
+
+async def test_the_last_old_copy_of_a_volume_is_restored_without_its_namesake(swarm):
+    for node in (HOME, OTHER):
+        swarm.write(SAVED, node)
+    await swarm.create("db", f"--mode global {TABLES}")
+    await swarm.do(f"backup --live db {swarm.folder}/db.tar")
+    swarm.write(TODAY)
+    await swarm.do(f"restore --data-only {swarm.folder}/db.tar")
+    (name,) = old_copies(swarm)
+    del swarm.world.hosts[OTHER].volumes[name]
+    await swarm.do(f"restore {name}")
+    assert swarm.data() == TODAY
