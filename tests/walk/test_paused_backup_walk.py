@@ -146,8 +146,7 @@ def shop(deployed: Shop) -> Shop:
     deployed.lab.wait_ready(180)
     deployed.wait_for_rows(120)
     deployed.wait_for_health()
-    for name in deployed.lost_connections():  # between two tests, where no backup runs
-        print(f"The client of {name} has connected again.")
+    for name in deployed.lost_connections():  # an earlier test has failed for these
         (deployed.witness / name / "lost").unlink()
     return deployed
 
@@ -203,6 +202,9 @@ def test_a_paused_backup_restores_intact_and_disturbs_nobody(shop: Shop, way: st
     # and the backup is intact, and has every row that was acknowledged before the pause
     restored = _restored_rows(shop, flags)
     assert {name: set(due[name]) - restored[name] for name in _HOMES} == {name: set() for name in _HOMES}
+    # and the restore beside the original has disturbed nobody either
+    shop.wait_for_rows(60)
+    assert (shop.lost_connections(), shop.services()) == ([], before)
 
 
 @contextlib.contextmanager
@@ -268,6 +270,8 @@ def test_the_node_unpauses_by_itself(shop: Shop, way: str, fault: str) -> None:
     shop.wait_for_cleanup()
     # and the next backup needs no recover either
     succeed(lab, "backup", *flags, "--pause", "shop_postgres", f"{DISK}/next.tar")
+    shop.wait_for_rows(60)
+    assert (shop.lost_connections(), shop.services()) == ([], before)
 
 
 @contextlib.contextmanager
