@@ -309,8 +309,7 @@ def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
     """Returns the IDs of the nodes on which the users, or their data, may need a guard."""
     tasks = (task for user in users.services for task in relations(snapshot).tasks_of(user.id))
     volume_nodes = [place.node for place in users.places if place.kind == "volume"]
-    container_nodes = [user.node for user in users.containers]
-    return tuple({*volumes_in_use(tasks, snapshot), *volume_nodes, *container_nodes})
+    return tuple({*volumes_to_guard(users, tasks, snapshot), *volume_nodes})
 
 
 def volumes_to_guard(users: DataUsers, tasks: Iterable[Task], snapshot: Snapshot) -> dict[str, set[str]]:
