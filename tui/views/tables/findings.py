@@ -79,7 +79,7 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
     seen = ctx.first_seen(f)
     if seen and (bounds or ctx.now - seen >= _WORTH_TELLING):
         bounds.append(seen)
-    text = f"began by {_short_time(min(bounds), ctx.now)}" if bounds else "start unknown"
+    text = f"began by {_short_time(min(bounds), ctx.now)}" if bounds else "age unknown"
     return ((text, "muted"),)
 
 

@@ -177,7 +177,7 @@ def test_failing_service_with_a_cut_history_shows_a_lower_bound() -> None:
     ("seconds", "times", "is_shown"), [(0, 1, False), (59, 1, False), (130, 1, True), (130, 2, False)]
 )
 def test_a_problem_without_a_start_counts_from_its_alarm(seconds, times, is_shown) -> None:
-    text = _began_by(seconds) if is_shown else "start unknown"
+    text = _began_by(seconds) if is_shown else "age unknown"
     finding = Finding("health", Key(Kind.CONTAINER, "c"), "web", "err", "unhealthy", "")
     alarm = Alarm(rule="unhealthy", subject_id="c", key=finding.key, name="web", severity="err", reason="", since=0)
     alarms = Alarms(current={alarm.id: replace(alarm, since=NOW - seconds, times=times)} if seconds else {})
