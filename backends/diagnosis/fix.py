@@ -35,6 +35,7 @@ class FixEffect(Enum):
     SWARM = "Changes the swarm's configuration.", FixTarget.MANAGER
     REPLACE_TASKS = "Replaces the tasks of a service.", FixTarget.MANAGER
     RECREATE_NETWORK = "Recreates a network, and restarts its services.", FixTarget.MANAGER
+    COPY_IMAGE = "Copies an image to other nodes. Nothing restarts.", FixTarget.MANAGER
     DOCKER = "dnet-tui cannot predict the effect of docker.", FixTarget.ENGINE
     EXEC = "Runs in the container. The change is lost when the container is replaced.", FixTarget.ENGINE
     UNPAUSE = "Resumes paused or suspended processes.", FixTarget.ENGINE
