@@ -236,7 +236,7 @@ def _builds(use: _ImageUse, answers: _Answers) -> Iterator[Diagnostic]:
     for node in use.nodes if "@" not in use.image else ():
         if image := answers.get((node.id, use.path)):
             builds = platforms.setdefault((node.os, node.architecture), {})
-            builds.setdefault(ids.setdefault(_content(image), image["Id"]), []).append(node.name)
+            builds.setdefault(ids.setdefault(image_content(image), image["Id"]), []).append(node.name)
     for builds in platforms.values():
         if len(builds) > 1:
             places = ", ".join(f"{id.removeprefix('sha256:')[:12]} on {listing(names)}" for id, names in builds.items())
@@ -246,7 +246,7 @@ def _builds(use: _ImageUse, answers: _Answers) -> Iterator[Diagnostic]:
             )
 
 
-def _content(image: Spec) -> str:
+def image_content(image: Spec) -> str:
     """Identifies an image across nodes. Its ID does not, because Docker's two image stores compute it differently."""
     keys = ("Env", "Cmd", "Entrypoint", "Labels", "User", "WorkingDir")
     config = [nested(image, "Config", key) or None for key in keys]
