@@ -11,7 +11,16 @@ import contextlib
 import importlib
 import logging
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    AsyncIterator,
+    Callable,
+    Coroutine,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, BinaryIO
@@ -361,6 +370,16 @@ class SdkEngine:
         from backends.engine import archive
 
         await archive.write(self, container_id, folder, give, over_folders)
+
+    def save_image(self, image_id: str) -> AsyncGenerator[bytes]:
+        from backends.engine import image_streams
+
+        return image_streams.save(self, image_id)
+
+    async def load_image(self, chunks: AsyncIterable[bytes]) -> str:
+        from backends.engine import image_streams
+
+        return await image_streams.load(self, chunks)
 
     async def aclose(self) -> None:
         self._closed = True

@@ -43,7 +43,7 @@ class RequestDefaults(NamedTuple):
         # Streams are parsed as they arrive, so they must not be compressed.
         own = {"Accept-Encoding": "identity"} | ({} if body is None else {"Content-Type": "application/json"})
         fields = {name.title(): text for part in (self.headers, own, headers) for name, text in part.items()}
-        if body is not None or method == "POST":
+        if body is not None or (method == "POST" and "Transfer-Encoding" not in fields):
             fields["Content-Length"] = str(len(body or b""))
         lines = [f"{method} {self.prefix}{target} HTTP/1.1", *(f"{name}: {text}" for name, text in fields.items())]
         if any("\r" in line or "\n" in line for line in lines):

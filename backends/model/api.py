@@ -7,7 +7,7 @@ This module imports none of their implementations.
 from __future__ import annotations
 
 import enum
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, BinaryIO, Protocol
@@ -502,6 +502,12 @@ class Engine(Protocol):
         ``give`` is called in a thread and must write the tar stream to the file object that it receives. A file may
         replace a directory only if ``over_folders`` is set.
         """
+
+    def save_image(self, image_id: str) -> AsyncGenerator[bytes]:
+        """Yields an image as a tar stream without tags, like ``docker save ID``."""
+
+    async def load_image(self, chunks: AsyncIterable[bytes]) -> str:
+        """Loads what ``save_image`` yields. Returns the image's ID here, which depends on the image store."""
 
     async def aclose(self) -> None:
         """Closes all streams and the connection to the node. Never hangs."""

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from functools import partial
 
-from backends.model import Key, Kind, Service, Snapshot
+from backends.model import Image, Key, Kind, Node, Service, Snapshot
 from backends.state.data.old_copies import old_copy
-from tui.actions.handlers import ChangeHandler, Prompts, needs_manager, program_command
+from backends.util.quoting import command_line
+from tui.actions.changing import name_in_line
+from tui.actions.handlers import ChangeHandler, Prompts, needs_manager, program_command, selected
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
 from tui.views.details.data import bring_back_command, data_of, store_named
 
@@ -44,6 +46,36 @@ def _bring_back(context: ActionContext) -> ChangeLines:
     return ChangeLines((bring_back_command(context.snapshot.volumes[key.id], context.snapshot),), (key,))
 
 
+def _image_copy_arguments(context: ActionContext) -> tuple[str, ...] | str:
+    """Returns a reason if there are none. For an image, the other nodes are named, so that this build is the source."""
+    row, snapshot = selected(context), context.snapshot
+    if not isinstance(row, Image):
+        return (name_in_line(snapshot, row.key),) if row else "it no longer exists"
+    tags, home = [tag for tag in row.tags if "@" not in tag], snapshot.nodes.get(row.node_id)
+    if not tags:
+        return "only an image with a tag can be copied"
+    others = [
+        name_in_line(snapshot, node.key)
+        for node in snapshot.nodes.values()
+        if home and node.id != home.id and _can_take_from(node, home)
+    ]
+    return (tags[0], *sorted(others)) if others else "no other active node has its platform"
+
+
+def _can_take_from(node: Node, home: Node) -> bool:
+    is_active = node.state == "ready" and node.availability == "active"
+    return is_active and (node.os, node.architecture) == (home.os, home.architecture)
+
+
+def _can_copy_image(context: ActionContext) -> Applies:
+    arguments = _image_copy_arguments(context)
+    return arguments if isinstance(arguments, str) else needs_manager(context)
+
+
+def _copy_image(context: ActionContext) -> ChangeLines:
+    return ChangeLines((command_line("dnet-tui copy-image", *_image_copy_arguments(context)),), context.targets)
+
+
 _data = partial(ActionSpec, changes=True, low_priority=True)
 DATA: tuple[ActionSpec, ...] = (
     _data(
@@ -56,6 +88,17 @@ DATA: tuple[ActionSpec, ...] = (
         synonyms="migrate relocate transfer data",
         when=_can_move,
         run=Prompts("move"),
+    ),
+    _data(
+        id="data.copy-image",
+        title="copy image to nodes",
+        help="Copies the image to the nodes that lack it, without a registry. Nothing restarts.",
+        kinds=frozenset({Kind.SERVICE, Kind.IMAGE}),
+        verb="copy-image",
+        arguments="[SERVICE|IMAGE [NODE...]]",
+        synonyms="distribute send save load transfer missing",
+        when=_can_copy_image,
+        run=ChangeHandler(_copy_image),
     ),
     _data(
         id="data.backup",

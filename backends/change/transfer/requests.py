@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, ClassVar, Self
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flags import Flag, FlagTable, Section, Source
+from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
 from backends.change.deploy.requests import StackStart
 from backends.change.request import Request, SingleTargetRequest
 from backends.change.transfer.archive.suffixes import CODECS
@@ -36,6 +36,21 @@ class Move(SingleTargetRequest):
     )
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "destination")
     destination: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CopyImage(SingleTargetRequest):
+    syntax = "dnet-tui copy-image SERVICE|IMAGE [NODE...]"
+    noun = "image"
+    nodes: tuple[str, ...] = ()
+
+    @classmethod
+    def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
+        return cls(name=arguments[0], nodes=arguments[1:], options=options)
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        return (self.name, *self.nodes)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

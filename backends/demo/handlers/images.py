@@ -1,4 +1,4 @@
-"""Handlers that pull, tag and remove images on one host."""
+"""Handlers that pull, save, load, tag and remove images on one host."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from collections.abc import AsyncIterator
 from backends.demo.api import Api, route
 from backends.demo.engine_json import Obj, encode, hex_id
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, Stream, json_response
+from backends.demo.make.container import PATH
 from backends.demo.make.storage import add_image, registry_digest
+from backends.demo.profiles import profile_of
 from backends.demo.world import FakeHost
 
 #: Sizes of a pulled image's layers in MiB, and the seconds between progress messages.
@@ -49,6 +51,28 @@ async def _pull_progress(api: Api, name: str, tag: str) -> AsyncIterator[bytes]:
         api.world.emit(api.host, "image", "pull", reference, name=name)
         api.world.touch("image", image["Id"])
     yield line(status=f"Status: {'Image is up to date' if present else 'Downloaded newer image'} for {reference}")
+
+
+def described(image: Obj) -> Obj:
+    """Adds the fields that only an inspection has, unless the image has brought them along."""
+    profile = profile_of(image["RepoTags"][0] if image["RepoTags"] else "")
+    config = {"User": profile.user, "WorkingDir": profile.workdir, "Cmd": list(profile.command), "Env": [PATH]}
+    return {"Os": "linux", "Architecture": "amd64", "Config": config, "RootFS": {"Layers": [image["Id"]]}, **image}
+
+
+@route("GET", "/images/{image}/get")
+def save(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
+    """The image's description stands in for its archive."""
+    return json_response({**described(find_image(api.host, ref)), "RepoTags": [], "RepoDigests": []})
+
+
+@route("POST", "/images/load")
+def load(api: Api, request: HttpRequest) -> HttpResponse:
+    image = request.json()
+    api.host.images.setdefault(image["Id"], image)
+    api.world.emit(api.host, "image", "load", image["Id"], name=image["Id"])
+    api.world.touch("image", image["Id"])
+    return json_response({"stream": f"Loaded image ID: {image['Id']}\n"})
 
 
 @route("POST", "/images/{image}/tag")

@@ -30,7 +30,7 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
     tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
     is_guard = GUARD_LABEL in (body.get("Labels") or ())
-    if not is_guard and not any(tagged in stored["RepoTags"] for stored in host.images.values()):
+    if not is_guard and not any(image == id or tagged in stored["RepoTags"] for id, stored in host.images.items()):
         raise HttpError(404, f"No such image: {tagged}")
     taken = {str(existing["Name"])[1:] for existing in host.containers.values()}
     name = request.query.get("name") or next(

@@ -7,13 +7,13 @@ from collections import Counter
 from backends.demo.api import Api, route
 from backends.demo.engine_json import Obj
 from backends.demo.filters import matching
-from backends.demo.handlers.images import find_image
+from backends.demo.handlers.images import described, find_image
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, json_response
-from backends.demo.make.container import PATH
 from backends.demo.make.node import engine_info, engine_version
 from backends.demo.make.storage import VOLUME_SIZE
 from backends.demo.profiles import profile_of
 from backends.demo.rows import container_row, network_inspect, rows
+from backends.model.wire import rfc3339
 
 
 @route("GET", "/containers/json")
@@ -119,10 +119,8 @@ def history(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/images/{image}/json")
 def image(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    obj = find_image(api.host, ref)
-    profile = profile_of(obj["RepoTags"][0] if obj["RepoTags"] else "")
-    config = {"User": profile.user, "WorkingDir": profile.workdir, "Cmd": list(profile.command), "Env": [PATH]}
-    return json_response({**obj, "Os": "linux", "Architecture": "amd64", "Config": config})
+    obj = described(find_image(api.host, ref))
+    return json_response({**obj, "Created": rfc3339.render(obj["Created"])})
 
 
 @route("GET", "/_ping")

@@ -53,7 +53,7 @@ def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion,
 #: Start of a line that may be a mutating docker command. ``backends.change`` is imported only for such lines.
 _DOCKER = re.compile(
     rf"\s*:?\s*(?:[$#]\s|sudo\b|docker\b"
-    rf"|(?:plan|deploy|move|backup|restore|update-network|dnet-tui|{'|'.join(docker_lines.NOUNS)})\s)",
+    rf"|(?:plan|deploy|move|copy-image|backup|restore|update-network|dnet-tui|{'|'.join(docker_lines.NOUNS)})\s)",
     re.I,
 )
 

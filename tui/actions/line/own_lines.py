@@ -10,7 +10,7 @@ from tui.actions.line.context import verbs
 #: Start of one of dnet-tui's own commands.
 OWN_LINE = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?dnet-tui\s")
 _SHORT = re.compile(
-    r"deploy(?!\S)|update-network(?=.*\s-)|(?:move|backup|restore|drain|activate|maintain|rebalance)(?=\s)",
+    r"deploy(?!\S)|update-network(?=.*\s-)|(?:move|copy-image|backup|restore|drain|activate|maintain|rebalance)(?=\s)",
     re.IGNORECASE,
 )
 

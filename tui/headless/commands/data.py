@@ -14,7 +14,7 @@ class DataCommand(StackCommand):
     needs_logins = True
 
     def finish(self) -> None:
-        if len(self.positionals) < len(self.usage[0].split()):
+        if len(self.positionals) < len(self.usage[0].partition("[")[0].split()):
             raise UsageError(f"{self.name} needs more arguments: dnet-tui {self.name} {self.usage[0]}")
 
 
@@ -25,6 +25,18 @@ class MoveCommand(DataCommand):
     notes = (
         "Stops the services that share its volumes and writable bind mounts, copies and verifies the data, and starts "
         "them pinned to NODE. The source is kept. A failure returns to it, and exits with 1."
+    )
+
+
+class CopyImageCommand(DataCommand):
+    name = "copy-image"
+    summary = "copy an image to other nodes, without a registry"
+    usage = ("SERVICE|IMAGE [NODE...]",)
+    notes = (
+        "Without NODE, copies to every ready node that the service's constraints allow, and that lacks the image or "
+        "has another build under its tag. Checks each copy, and restarts nothing. If Swarm is rejecting the service's "
+        "tasks, waits for its next attempt, and exits with 1 if they fail again. An image that is pinned by "
+        "digest cannot be copied."
     )
 
 
