@@ -60,6 +60,8 @@ HELD_LABEL = "dnet-tui.held"
 HELD_CONSTRAINTS_LABEL = f"{HELD_LABEL}.constraints"
 #: Set by users: ``true`` forbids a temporary extra replica, and ``false`` asks for one even without an open port.
 SINGLETON_LABEL = "dnet-tui.singleton"
+#: Set by users: the name of the tool that deploys a service or container, or ``none``.
+MANAGED_BY_LABEL = "dnet-tui.managed-by"
 #: On a service that is scaled for a moment: its own replica count and the temporary one, as in ``1:2``.
 SURGE_LABEL = "dnet-tui.surge"
 #: On a service that waits for a drained node: its own maximum of replicas per node, and the temporary constraints.

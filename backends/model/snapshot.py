@@ -175,6 +175,8 @@ class Snapshot:
     """Problems found by the most recent run of the doctor."""
     diagnoses: Mapping[str, KnownCause] = field(default_factory=_empty)
     """By service or node ID. Read them with ``known_cause``."""
+    declared_tools: Mapping[str, str] = field(default_factory=_empty)
+    """The setting ``managed_by``: the name of a deploy tool by a pattern for the names of services and stacks."""
     listed: Mapping[Kind, float] = field(default_factory=_empty)
     """Time at which all objects of each kind were last fetched. Kinds that were never requested are absent."""
     tasks_of: Mapping[str, float] = field(default_factory=_empty)

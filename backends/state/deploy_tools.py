@@ -1,0 +1,193 @@
+"""The tools that deploy services for their users: how each is recognized, and what its next deploy overwrites.
+
+The facts come from each tool's source. Menu names are those that recent versions share.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from enum import Enum
+from fnmatch import fnmatchcase
+
+from backends.model import Container, Service, Snapshot, Value
+from backends.model.base import MANAGED_BY_LABEL
+from backends.state.grouping import Memo
+from backends.state.relations import relations
+
+#: The value of the label or setting which says that no tool manages a service.
+_NO_TOOL = "none"
+_MAX_NAME = 40
+
+
+class Topic(Enum):
+    """What a change concerns, in the terms of these tools' forms."""
+
+    PLACEMENT = "placement"
+    REPLICAS = "replicas"
+    IMAGE = "image"
+    ENVIRONMENT = "environment"
+    MOUNTS = "mounts"
+    PORTS = "ports"
+    NETWORKS = "networks"
+    RESOURCES = "resources"
+    HEALTH_CHECK = "health check"
+    UPDATE_ORDER = "update order"
+    LABELS = "labels"
+    OTHER = "settings"
+    DOMAINS = "domains"
+    DOMAIN_PORT = "container port"
+    REGISTRY = "registry"
+
+
+class DeployTool(Value, frozen=True, kw_only=True):
+    name: str
+    labels: tuple[str, ...] = ()
+    """Keys that prove it, on a service or its containers."""
+    suggests: Callable[[Service | Container, Snapshot], bool] | None = None
+    """Whether weaker signs point to it."""
+    own_parts: str = ""
+    """Matches the names of its own services and containers, to which its forms do not apply."""
+    places: dict[Topic, str] = {}
+    """Where its users set each topic. A deploy overwrites these, and may overwrite others."""
+    keeps: frozenset[Topic] = frozenset()
+    """What a deploy is known to leave as it is."""
+    stack_place: str = ""
+    """Replaces ``places`` for a stack or Compose project, if users write its file."""
+    pins_by_id: bool = False
+    """True if a deploy replaces only the constraints on ``node.id``, and keeps the others."""
+    default_constraint: str = ""
+    """What it gives a service with mounts, unless the user has set a placement."""
+
+
+class ManagedBy(Value, frozen=True):
+    tool: DeployTool
+    is_certain: bool = True
+
+    @property
+    def text(self) -> str:
+        return self.tool.name if self.is_certain else f"probably {self.tool.name}"
+
+
+def _runs_dokploy(snapshot: Snapshot) -> bool:
+    services = snapshot.services.values()
+    return any("dokploy/dokploy:" in service.image or service.name == "dokploy-traefik" for service in services)
+
+
+def _suggests_dokploy(item: Service | Container, snapshot: Snapshot) -> bool:
+    """Before 0.31, Dokploy set no label."""
+    if isinstance(item, Container):
+        return item.labels.get("com.docker.compose.project.working_dir", "").startswith("/etc/dokploy/compose/")
+    if not _RUNS_DOKPLOY.get(snapshot, (snapshot.services,), lambda: _runs_dokploy(snapshot)):
+        return False
+    has_generated_name = re.search(r"-(?=[a-z]*\d)[a-z\d]{6}$", item.stack or item.name) is not None
+    has_its_files = any(mount.source.startswith("/etc/dokploy/") for mount in item.mounts)
+    is_on_its_network = any(network.name == "dokploy-network" for network in relations(snapshot).networks_of(item))
+    return has_generated_name or has_its_files or is_on_its_network
+
+
+def _suggests_caprover(item: Service | Container, snapshot: Snapshot) -> bool:
+    """Before 1.15, CapRover set no label of its own name."""
+    if isinstance(item, Container):
+        return False
+    return item.name.startswith("srv-captain--") or "randomLabelForceUpdate" in item.container_labels
+
+
+TOOLS = (
+    DeployTool(
+        name="CapRover",
+        labels=("com.caprover.managed",),
+        suggests=_suggests_caprover,
+        own_parts=r"captain-(captain|nginx|certbot|registry)",
+        places={
+            Topic.PLACEMENT: "App Configs > Node ID",
+            Topic.REPLICAS: "App Configs > Instance Count",
+            Topic.IMAGE: "Deployment",
+            Topic.ENVIRONMENT: "App Configs > Environment Variables",
+            Topic.MOUNTS: "App Configs > Persistent Directories",
+            Topic.PORTS: "App Configs > Port Mapping",
+            Topic.NETWORKS: "App Configs > Service Update Override",
+            Topic.UPDATE_ORDER: "App Configs > Service Update Override",
+            Topic.DOMAINS: "HTTP Settings",
+            Topic.DOMAIN_PORT: "HTTP Settings > Container HTTP Port",
+            Topic.REGISTRY: "Docker Registries > Default Push Registry",
+        },
+        keeps=frozenset({Topic.RESOURCES, Topic.HEALTH_CHECK, Topic.LABELS, Topic.OTHER}),
+        pins_by_id=True,
+    ),
+    DeployTool(
+        name="Coolify",
+        labels=("coolify.managed", "coolify.applicationId", "coolify.applicationUuid"),
+        own_parts=r"coolify(-proxy(_\w+)?|-db|-redis|-realtime|-sentinel)?",
+        places={Topic.PLACEMENT: "Swarm > Custom placement constraints", Topic.REPLICAS: "Swarm > Replicas"},
+    ),
+    DeployTool(
+        name="Dokploy",
+        labels=("dokploy.application.id",),
+        suggests=_suggests_dokploy,
+        own_parts=r"dokploy(-postgres|-redis|-traefik|-monitoring)?",
+        places={
+            Topic.PLACEMENT: "Swarm > Placement",
+            Topic.REPLICAS: "Replicas",
+            Topic.IMAGE: "its source or image",
+            Topic.ENVIRONMENT: "Environment",
+            Topic.MOUNTS: "Volumes",
+            Topic.PORTS: "Ports",
+            Topic.NETWORKS: "Networks",
+            Topic.RESOURCES: "Resources",
+            Topic.HEALTH_CHECK: "Swarm > Health check",
+            Topic.UPDATE_ORDER: "Swarm > Update config",
+            Topic.DOMAINS: "Domains",
+            Topic.DOMAIN_PORT: "Domains > Container port",
+            Topic.REGISTRY: "Registry",
+        },
+        stack_place="its Compose file",
+        default_constraint="node.role==manager",
+    ),
+)
+_RUNS_DOKPLOY: Memo[bool] = Memo()
+
+
+def managed_by(item: Service | Container, snapshot: Snapshot) -> ManagedBy | None:
+    """The user's label comes first, then a tool's own label, then the user's setting, and then weaker signs."""
+    if isinstance(item, Container) and item.service_id in snapshot.services:
+        item = snapshot.services[item.service_id]
+    labels = item.labels if isinstance(item, Container) else item.container_labels | item.labels
+    if name := labels.get(MANAGED_BY_LABEL, "").strip():
+        return _named(name, item)
+    for tool in TOOLS:
+        if any(labels.get(key, "false") != "false" for key in tool.labels):
+            return ManagedBy(_as_applied(tool, item))
+    if name := _from_setting(item, snapshot.declared_tools):
+        return _named(name, item)
+    for tool in TOOLS:
+        if tool.suggests is not None and tool.suggests(item, snapshot):
+            return ManagedBy(_as_applied(tool, item), is_certain=False)
+    return None
+
+
+def managed_text(item: Service | Container, snapshot: Snapshot) -> str:
+    """Returns ``CapRover``, ``probably Dokploy``, or an empty string."""
+    managed = managed_by(item, snapshot)
+    return managed.text if managed else ""
+
+
+def _from_setting(item: Service | Container, declared: Mapping[str, str]) -> str:
+    group = item.stack if isinstance(item, Service) else item.project
+    names = [name for name in (item.name, group) if name]
+    for pattern, tool_name in declared.items():
+        if any(fnmatchcase(name, pattern) for name in names):
+            return tool_name
+    return ""
+
+
+def _named(name: str, item: Service | Container) -> ManagedBy | None:
+    if name.lower() == _NO_TOOL:
+        return None
+    known = next((tool for tool in TOOLS if tool.name.lower() == name.lower()), None)
+    return ManagedBy(_as_applied(known, item) if known else DeployTool(name=" ".join(name.split())[:_MAX_NAME]))
+
+
+def _as_applied(tool: DeployTool, item: Service | Container) -> DeployTool:
+    """Nothing is known about how a tool updates itself."""
+    return DeployTool(name=tool.name) if re.fullmatch(tool.own_parts, item.name) else tool
