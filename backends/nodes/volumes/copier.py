@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import json
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -159,17 +159,18 @@ class Copier:
         with _explained("start the helper container that pauses and copies", node):
             return cls(engine, node, await Watchdog.start(engine, JOB, _PROGRAM, writer_ids, host))
 
-    async def pause(self) -> None:
+    async def pause(self, before_retry: Callable[[], Awaitable[None]]) -> None:
         with _explained("pause the writers", self.node):
-            self._paused_at = float((await self._ask_to_pause()).split()[0])
+            self._paused_at = float((await self._ask_to_pause(before_retry)).split()[0])
 
-    async def _ask_to_pause(self) -> str:
+    async def _ask_to_pause(self, before_retry: Callable[[], Awaitable[None]]) -> str:
         for _ in range(_PAUSE_ATTEMPTS - 1):
             try:
                 return await self._watchdog.ask("p")
             except WatchdogError as error:
                 if _TOO_BUSY not in str(error):
                     raise
+            await before_retry()
         return await self._watchdog.ask("p")
 
     async def remember_files(self) -> None:

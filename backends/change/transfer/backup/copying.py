@@ -6,6 +6,7 @@ import contextlib
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from backends.change.cli.flag_error import refuse
 from backends.change.run.procedure import ProcedureRun
@@ -185,9 +186,14 @@ class NodeCopies:
     async def pause(self) -> None:
         """No node copies before all have paused, so that the copies are of one moment."""
         writers = to_pause(self.writers)
-        await wait_for_gap([(self._copiers[writer.node].engine, writer.id) for writer in writers], self._run.clock)
+        await self._wait_for_gap(writers)
         self._paused = {writer.node for writer in writers}
-        await together(self._copiers[node_id].pause() for node_id in self._paused)
+        await together(
+            self._copiers[id].pause(partial(self._wait_for_gap, to_pause(writers, id))) for id in self._paused
+        )
+
+    async def _wait_for_gap(self, writers: Iterable[WritingContainer]) -> None:
+        await wait_for_gap([(self._copiers[writer.node].engine, writer.id) for writer in writers], self._run.clock)
 
     async def copy(self) -> None:
         """Unpauses the writers of each node as soon as nothing that they write to is left to copy."""

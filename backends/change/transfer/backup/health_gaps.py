@@ -46,6 +46,8 @@ async def _is_due(engine: Engine, container_id: str) -> bool:
 
 def is_check_due(details: Spec, now: float) -> bool:
     """Whether a container's next health check is running, or about to start."""
+    if nested(details, "State", "Paused"):  # by an attempt that failed for another container
+        return False
     interval = (nested(details, "Config", "Healthcheck", "Interval") or 0) / 1e9 or HEALTH_INTERVAL
     ends = [probe.get("End") for probe in nested(details, "State", "Health", "Log") or ()]
     last = max(rfc3339.parse(text) or 0.0 for text in (nested(details, "State", "StartedAt"), *ends))

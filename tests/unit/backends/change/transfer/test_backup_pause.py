@@ -257,6 +257,30 @@ async def test_the_pause_waits_for_a_health_check_to_end(swarm, file, monkeypatc
     assert "0 left" in swarm.steps
 
 
+async def test_a_repeated_pause_waits_for_a_health_check_again(swarm, file, monkeypatch):
+    await swarm.create_db()
+    _, container = swarm.world.container_of(swarm.tasks()[0])
+    container["State"]["Health"] = {"Status": "healthy", "FailingStreak": 0, "Log": []}
+    swarm.world.hosts[HOME].engine = "20.10.24"
+    answers, left_at_pause = [False, True, True, False], []
+    monkeypatch.setattr(health_gaps, "is_check_due", lambda *_: answers.pop(0))
+
+    def refuse_once(_):
+        left_at_pause.append(len(answers))
+        if len(left_at_pause) == 1:
+            raise ValueError("unable to freeze")
+
+    on_request(monkeypatch, "p", refuse_once)
+    await swarm.do(f"backup --pause db {file}")
+    assert left_at_pause == [3, 0]
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_no_check_is_due_in_a_paused_container(is_paused):
+    details = {"State": {"StartedAt": "1970-01-01T00:00:01Z", "Paused": is_paused, "Health": {"Log": []}}}
+    assert health_gaps.is_check_due(details, 1000) is not is_paused
+
+
 @pytest.mark.parametrize(
     ("interval", "since", "is_due"), [(10, 6.9, False), (10, 7.1, True), (1, 0.4, False), (0, 31, True)]
 )
