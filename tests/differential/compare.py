@@ -7,6 +7,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from backends.model.guard import GUARD_LABEL
+from backends.model.storage import short_name
 from tests.differential.inventory import TASK_LABEL, Inventory, is_active, is_rejected
 
 _ENDS_TASK = ("stop", "replace", "move", "evict", "renew")
@@ -48,7 +49,8 @@ def unannounced_guards(facts, before: Inventory, after: Inventory):
         return {name for guard in guards for name in guard["Mounts"]}
 
     row = " ".join(text for label, text in facts if label in ("guards", "old copy"))
-    return [f"not announced: a guard of {name}" for name in guarded(after) - guarded(before) if name not in row]
+    new = guarded(after) - guarded(before)
+    return [f"not announced: a guard of {name}" for name in new if short_name(name) not in row]
 
 
 def not_sent(effect):

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.differential.compare import mismatches, rejection_loops
+from backends.model.guard import GUARD_LABEL
+from tests.differential.compare import mismatches, rejection_loops, unannounced_guards
 from tests.differential.inventory import TASK_LABEL, Inventory
 from tests.differential.markers import Markers
 
@@ -56,3 +57,12 @@ def test_markers_tell_an_old_copy_from_the_current_one(tmp_path, node, warned, w
     # WHEN it restarts THEN both a missing and a false warning are findings
     effects = [{"action": "abandon", "owner": "db.1", "name": "v", "certain": True}] * warned
     assert bool([*markers.mismatches(effects, running("old", "a"), running("new", node))]) is wrong
+
+
+@pytest.mark.parametrize(
+    ("volume", "row", "is_announced"),
+    [("a" * 64, "a" * 12, True), ("a" * 64, "b" * 12, False), ("shop_database", "shop_databas", False)],
+)
+def test_a_guard_of_an_anonymous_volume_is_announced_by_its_short_name(volume, row, is_announced):
+    after = Inventory(containers={"c": {"Labels": {GUARD_LABEL: ""}, "Mounts": [volume]}})
+    assert (not unannounced_guards([("guards", row)], Inventory(), after)) is is_announced
