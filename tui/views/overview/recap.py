@@ -91,21 +91,21 @@ class Recap(Struct, frozen=True):
         return ((f"Last {length}, until {moment(timeline.until, now, seconds=False)}", ""),)
 
     def counts(self, shown: int, key: str, cells: int) -> Line:
-        """Returns the text for the right end of the pane's title bar, such as ``3 of 7 incidents`` and a key hint.
+        """Returns the text for the right end of the pane's title bar, such as ``7 incidents, 3 shown`` and a key.
 
         ``shown`` is the number of incidents in the pane. ``key`` is the key that opens the timeline. The text is
-        shortened if it exceeds ``cells``. If no source with gaps can be named, the count reads ``7+``.
+        shortened if it exceeds ``cells``. With gaps, the count reads ``at least 7``, or ``7+``.
         """
         total = len(self.incidents)
         part = "" if shown >= total else f"{shown} of "
         sources = sorted({gap.source for gap in self.timeline.gaps}, key=lambda source: (source != EVENTS, source))
         hint = hints.keys((key, "timeline") if key else (":timeline", "details"))
-        count = f"{part}{plural(total, 'incident')}"
+        count = plural(total, "incident") + (f", {shown} shown" if part else "")
         if sources:
             shortest = f"{part}{total}+"
-            texts = [f"{count}; gaps in {listing(sources)}", f"{count}; gaps in {sources[0]}", f"{shortest} incidents"]
+            texts = [f"at least {count}; incomplete: {listing(sources)}", f"at least {count}", f"{shortest} incidents"]
         else:
-            shortest, texts = f"{part}{total}", [count]
+            shortest, texts = f"{part}{total}", [count, f"{part}{plural(total, 'incident')}"]
         text = next((text for text in texts if len(text) + 3 + line_width(hint) <= cells), shortest)
         return ((f"{text}   " if total else "", ""), *hint)
 

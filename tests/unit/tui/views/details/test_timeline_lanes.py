@@ -175,7 +175,7 @@ def test_the_recap_is_in_the_past_tense_and_leaves_out_created_services() -> Non
     recap = Recap(replace(NIGHT, incidents=(loop, replace(DEPLOY, title="pay was created", is_creation=True))), True)
     (row,) = map(plain, recap.lines(NOW + HOUR, 100, 5))
     assert re.fullmatch(r"≤[\d:]{8}  ▲ pay was in a crash loop \(ongoing at [\d:]{5}\); pay was still down", row)
-    assert plain(recap.counts(1, "h", 80)).startswith("1 incident; gaps in events")
+    assert plain(recap.counts(1, "h", 80)).startswith("at least 1 incident; incomplete: events")
 
 
 @pytest.mark.parametrize(("age", "span"), [(0, 300), (400, 900), (2 * HOUR, 3 * HOUR), (4 * HOUR, 12 * HOUR)])
@@ -245,8 +245,9 @@ def test_a_newer_version_and_an_unwritable_folder_are_left_alone(tmp_path: Path)
 @pytest.mark.parametrize(
     ("cells", "text"),
     [
-        (49, "3 of 10 incidents; gaps in events"),  # the room at 80 columns
-        (45, "3 of 10+ incidents"),
+        (80, "at least 10 incidents, 3 shown; incomplete: events and node logs"),
+        (49, "at least 10 incidents, 3 shown"),  # the room at 80 columns
+        (42, "3 of 10+ incidents"),
         (31, "3 of 10+ incidents"),
         (30, "3 of 10+"),
     ],
