@@ -156,7 +156,10 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         self.interfered = asyncio.Event()
         """Set once someone else has started a held service. ``failures`` then says what happened."""
         self.bears_interference = False
-        """If set, such a start no longer ends the steps, but still fails the procedure."""
+        """If set, such a start no longer ends the steps, but still fails the procedure.
+
+        Unlike a ``committed`` procedure, it can still be cancelled and undone.
+        """
         self._verb = verb
         self._state = state
         self._journal = journal
