@@ -29,6 +29,8 @@ wanted() {
     printf '%s\n' zsh fish groff-base
     # For faults and their fixes, and a proxy without labels.
     printf '%s\n' conntrack nftables haproxy ethtool ipvsadm kmod
+    # For the imitation of CapRover.
+    printf '%s\n' nginx
     if [ "$scope" = all ]; then
         # For bridge filters, the relay on ARM, the journal and the packages.
         printf '%s\n' ebtables ipset qemu-user systemd debootstrap
