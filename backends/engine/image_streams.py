@@ -13,7 +13,7 @@ from backends.engine.http import OpenResponse
 from backends.engine.paths import segment, target
 from backends.engine.responses import error_message, status_error
 from backends.model.api import EngineStream, StreamUse
-from backends.util.errors import BadResponse, Disconnected, TimedOut
+from backends.util.errors import BackendError, BadResponse, Disconnected, TimedOut
 
 #: Seconds without data after which a stream counts as lost.
 _IDLE_TIMEOUT = 120.0
@@ -66,6 +66,8 @@ async def _loaded_id(response: OpenResponse) -> str:
     body = b""
     while not response.parser.complete and (data := await response.receive()):
         body += response.parser.feed(data)
+    if b"no space left on device" in body:
+        raise BackendError("The disk is full.", hint="Free some space there; docker image prune removes any remains.")
     if response.parser.status >= 300:
         raise status_error(response.parser.status, error_message(body))
     messages = [json.loads(line) for line in body.splitlines() if line.strip()]

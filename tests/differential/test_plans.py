@@ -112,6 +112,7 @@ async def test_every_verb(trial, tmp_path):
     await _revisions(trial, tmp_path)
     await _objects(trial, tmp_path)
     await _pulls(trial)
+    await _copied_image(trial)
     await _membership(trial)
     declared = {verb.name for noun in (*NOUNS, OWN_PROGRAM) for verb in verbs_of(noun).values()}
     assert declared - set(trial.sent) == set(), trial.refused
@@ -475,6 +476,12 @@ async def _pulls(trial):
                 push("1", text)
                 await trial.run(name, f"pull {ADDRESS}/app:1")
             await trial.run(name, f"rmi {ADDRESS}/app:1")
+
+
+async def _copied_image(trial):
+    for _ in ("a new tag", "a tag that moves"):
+        await trial.run("manager1", "!commit built:1")
+        await trial.run("", "dnet-tui copy-image built:1")
 
 
 async def _membership(trial):

@@ -50,7 +50,7 @@ def _image_copy_arguments(context: ActionContext) -> tuple[str, ...] | str:
     """Returns a reason if there are none. For an image, the other nodes are named, so that this build is the source."""
     row, snapshot = selected(context), context.snapshot
     if not isinstance(row, Image):
-        return (name_in_line(snapshot, row.key),) if row else "it no longer exists"
+        return (name_in_line(snapshot, context.targets[0]),) if row else "it no longer exists"
     tags, home = [tag for tag in row.tags if "@" not in tag], snapshot.nodes.get(row.node_id)
     if not tags:
         return "only an image with a tag can be copied"
@@ -94,6 +94,7 @@ DATA: tuple[ActionSpec, ...] = (
         title="copy image to nodes",
         help="Copies the image to the nodes that lack it, without a registry. Nothing restarts.",
         kinds=frozenset({Kind.SERVICE, Kind.IMAGE}),
+        minor=True,
         verb="copy-image",
         arguments="[SERVICE|IMAGE [NODE...]]",
         synonyms="distribute send save load transfer missing",

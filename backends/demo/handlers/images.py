@@ -123,9 +123,11 @@ def login(api: Api, request: HttpRequest) -> HttpResponse:
 
 
 def find_image(host: FakeHost, ref: str) -> Obj:
-    """Finds an image by tag or ID. Raises ``HttpError`` 404."""
+    """Finds an image by tag or ID. A pulled image also has its tag's digest. Raises ``HttpError`` 404."""
     for image in host.images.values():
         if ref in (image["Id"], *image["RepoTags"]) or f"{ref}:latest" in image["RepoTags"]:
+            return image
+        if image["RepoDigests"] and ref.partition("@")[0] in image["RepoTags"]:
             return image
     for image in host.images.values():
         if image["Id"].removeprefix("sha256:").startswith(ref.removeprefix("sha256:")):

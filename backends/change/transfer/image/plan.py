@@ -11,7 +11,7 @@ from backends.change.cli.flags import Source
 from backends.change.cli.image_reference import name_and_tag, reference_error, with_tag
 from backends.change.effects import Action, PredictedEffect
 from backends.change.names import find_service, node_named
-from backends.change.plan_summary import PlanSummary
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.run.procedure import ProcedureVerb, Remaining
@@ -44,19 +44,19 @@ async def draft(request: CopyImage, inspector: Inspector, cluster: Cluster, env:
         raise refuse(f"{request.name} is neither a service nor an image's name: {problem}", _SUBJECT)
     reference = with_tag(service.image if service else request.name)
     nodes = _wanted_nodes(request, service, snapshot)
+    named = {node.id for node in nodes} if request.nodes else set()
     tasks = relations(snapshot).tasks_of(service.id) if service else ()
     preferred = {snapshot.node_id, *(task.node_id for task in tasks if task.is_up)}
 
     spare = await _spare_image(inspector) or reference
-    await reach(cluster, (node.id for node in nodes if request.nodes or node.availability == "active"), spare)
+    await reach(cluster, (node.id for node in nodes if named or node.availability == "active"), spare)
     with offering(cluster, spare, snapshot.nodes):
         images = await _look_up(reference, {*preferred, *(node.id for node in nodes)}, inspector)
-        if not any(images.values()):
+        if not any(images[id] for id in images.keys() - named):
             images = await _look_up(reference, snapshot.nodes, inspector)
     holders = {id: image for id, image in images.items() if image}
     if not holders:
         raise _nowhere(request, service, reference, images, snapshot)
-    named = {node.id for node in nodes} if request.nodes else set()
     source = _source(holders, named, preferred, snapshot)
     image = holders[source]
 
@@ -66,7 +66,7 @@ async def draft(request: CopyImage, inspector: Inspector, cluster: Cluster, env:
     targets = [node for node in lacking if platform_fits(node, (platform,))]
     if misfits := [f"{node.name} ({node.os}/{node.architecture})" for node in lacking if node not in targets]:
         problem = f"{short_image(reference)} is built for {platform}, and cannot run on {listing(misfits)}"
-        if request.nodes or not (targets or all(images[node.id] for node in lacking)):
+        if named or not (targets or all(images[node.id] for node in lacking)):
             raise refuse(problem, "NODE", "build it there, or add a constraint on node.platform.arch")
         warnings.append(f"{problem}. It is not copied there.")
     if not targets:
@@ -168,10 +168,9 @@ def _short_id(image_id: str) -> str:
 
 
 def _calls(state: ImageCopyState, node: Node) -> tuple[ApiCall, ApiCall]:
-    created = PredictedEffect(Action.CREATE, "image", state.reference, node=node.name)
-    tagged = replace(created, action=Action.TAG, note="the tag moves" if state.targets[node.id] else "")
-    tagging = replace(run.tag_call(state.image_id, state.reference), effects=(tagged,))
-    return ApiCall("POST", "/images/load", effects=(created,)), tagging
+    actions = (Action.UNTAG, Action.TAG) if state.targets[node.id] else (Action.TAG,)
+    effects = tuple(PredictedEffect(action, "image", state.reference, node=node.name) for action in actions)
+    return ApiCall("POST", "/images/load"), replace(run.tag_call(state.image_id, state.reference), effects=effects)
 
 
 def summary(request: CopyImage, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -186,11 +185,8 @@ def summary(request: CopyImage, snapshot: Snapshot, compiled: Compiled | None) -
     names = listing([snapshot.node_name(id) for id in state.targets], len(state.targets))
     build = f"{_short_id(state.image_id)}, {size(state.size)}"
     main = f"Copies {state.reference} ({build}) from {snapshot.node_name(state.source)} to {names}. Nothing restarts."
-    facts = (
-        ("check", "creates a container from each copy, and removes it without starting it"),
-        ("on error", "complete copies stay"),
-    )
-    return PlanSummary(title, (main,), facts=facts)
+    check = "creates a container from each copy, and removes it without starting it"
+    return PlanSummary(title, (main,), facts=(("check", check),))
 
 
 def remaining(state: ImageCopyState, undo: bool) -> Remaining:
@@ -204,6 +200,7 @@ COPY_IMAGE = ProcedureVerb(
     plan=summary,
     sources=(Source.SERVICE, Source.NODE),
     needs=frozenset({Kind.SERVICE, Kind.TASK}),
+    undo=lambda *_: Undo.impossible("complete copies stay, also after an error"),
     state=ImageCopyState,
     draft=draft,
     procedure=run.procedure,

@@ -88,9 +88,9 @@ async def _check(run: _Run, engine: Engine, reference: str) -> None:
 
     The container is never started, and its entrypoint is not the user's program.
     """
-    found = build_of(await inspect(engine, "images", reference))
-    if found != run.state.build:
-        raise BackendError("The copy differs from the original." if found else "The copy was removed, as by a prune.")
+    build = build_of(await inspect(engine, "images", reference))
+    if build != run.state.build:
+        raise BackendError("The copy differs from the original." if build else "The copy was removed, as by a prune.")
     spec: Json = {
         "Image": reference,
         "Entrypoint": ["/dnet-tui-image-check"],

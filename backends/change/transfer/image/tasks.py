@@ -42,10 +42,9 @@ async def report_tasks(run: ProcedureRun[ImageCopyState]) -> str:
     if service is None:
         return ""
     tasks = await run.tasks(service.id)
-    awaited = _retrying(tasks)
     earlier = {task.id for task in tasks if task.is_over}
     deadline = run.clock.monotonic() + _RETRY_TIMEOUT
-    if awaited:
+    if _retrying(tasks):
         run.progress(f"waiting for Swarm to start {service.name}")
     while _retrying(tasks) and run.clock.monotonic() < deadline and not run.operation.running.skip_waiting.is_set():
         await run.clock.sleep(_POLL)
@@ -58,5 +57,5 @@ async def report_tasks(run: ProcedureRun[ImageCopyState]) -> str:
             run.failures.append(f"{service.name} still fails on {snapshot.node_name(last.node_id)}: {last.error}")
             return ""
         return f"{service.name} does not run yet: Swarm's next attempt is still to come, or under way."
-    started = {snapshot.node_name(task.node_id) for task in tasks if task.is_up and task.replica in awaited}
-    return f"Swarm has started {service.name} on {listing(sorted(started))}." if started else ""
+    nodes = {snapshot.node_name(task.node_id) for task in tasks if task.is_up}
+    return f"{service.name} now runs on {listing(sorted(nodes))}." if nodes and _rejected(tasks) else ""

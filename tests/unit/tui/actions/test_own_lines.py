@@ -41,7 +41,7 @@ def test_a_read_only_session_only_plans():
 def test_an_error_is_marked_where_it_was_typed():
     typed = "deploy --plan --prnue shop"
     assert typed[slice(*error_span(typed, known()))] == "--prnue"
-    assert "one of activate, backup, deploy, drain" in parse("dnet-tui dploy", known())
+    assert "one of activate, backup, copy-image, deploy" in parse("dnet-tui dploy", known())
 
 
 def test_the_users_own_deploy_wins():

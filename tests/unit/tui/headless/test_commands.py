@@ -27,6 +27,7 @@ CHANGES = {
     "move": "shop_postgres worker-2",
     **dict.fromkeys(("drain", "activate", "maintain"), "worker-2"),
     "rebalance": "shop",
+    "copy-image": "shop/api:2.8.1 worker-4",
     "update-network": "--mtu=1400 shop_default",
     **dict.fromkeys(("deploy", "rollback", "stop", "start", "restart", "update-images"), "shop"),
 }
