@@ -67,6 +67,8 @@ class App:
     """Dokploy's Placement, a stack file's constraints, or those in CapRover's Service Update Override."""
     node_id: str = ""
     """CapRover's Node ID."""
+    registry: bool = False
+    """Whether builds are pushed. The imitation then loads them on every node, under the same tag."""
     isolated: bool = False
     """Dokploy's isolated deployment: a Compose project has a network of its own."""
     marked: bool = True
@@ -140,10 +142,10 @@ class Platform(ABC):
         self.apply(name)
 
     def build(self, name: str) -> None:
-        """Makes a new image on the manager, and pushes it nowhere."""
+        """Makes a new image on the manager."""
         self.set(name, builds=self.apps[name].builds + 1)
         app = self.apps[name]
-        self.make_image(self.built_image(app), app.program, build=self.page(name))
+        self.make_image(self.built_image(app), app.program, build=self.page(name), everywhere=app.registry)
 
     def page(self, name: str) -> str:
         """What the latest build of an app responds with."""
