@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Mapping
 from enum import Enum
 from fnmatch import fnmatchcase
+from types import MappingProxyType
 
 from backends.model import Container, Service, Snapshot, Value
 from backends.model.base import MANAGED_BY_LABEL
@@ -20,7 +21,7 @@ _NO_TOOL = "none"
 _MAX_NAME = 40
 
 
-class Topic(Enum):
+class Aspect(Enum):
     """What a change concerns, in the terms of these tools' forms."""
 
     PLACEMENT = "placement"
@@ -34,7 +35,8 @@ class Topic(Enum):
     HEALTH_CHECK = "health check"
     UPDATE_ORDER = "update order"
     LABELS = "labels"
-    OTHER = "settings"
+    OTHER = "other settings"
+    ANY = "unknown settings"
     DOMAINS = "domains"
     DOMAIN_PORT = "container port"
     REGISTRY = "registry"
@@ -48,9 +50,9 @@ class DeployTool(Value, frozen=True, kw_only=True):
     """Whether weaker signs point to it."""
     own_parts: str = ""
     """Matches the names of its own services and containers, to which its forms do not apply."""
-    places: dict[Topic, str] = {}
-    """Where its users set each topic. A deploy overwrites these, and may overwrite others."""
-    keeps: frozenset[Topic] = frozenset()
+    places: Mapping[Aspect, str] = MappingProxyType({})
+    """Where its users set each aspect. A deploy overwrites these, and may overwrite others."""
+    keeps: frozenset[Aspect] = frozenset()
     """What a deploy is known to leave as it is."""
     stack_place: str = ""
     """Replaces ``places`` for a stack or Compose project, if users write its file."""
@@ -100,26 +102,26 @@ TOOLS = (
         suggests=_suggests_caprover,
         own_parts=r"captain-(captain|nginx|certbot|registry)",
         places={
-            Topic.PLACEMENT: "App Configs > Node ID",
-            Topic.REPLICAS: "App Configs > Instance Count",
-            Topic.IMAGE: "Deployment",
-            Topic.ENVIRONMENT: "App Configs > Environment Variables",
-            Topic.MOUNTS: "App Configs > Persistent Directories",
-            Topic.PORTS: "App Configs > Port Mapping",
-            Topic.NETWORKS: "App Configs > Service Update Override",
-            Topic.UPDATE_ORDER: "App Configs > Service Update Override",
-            Topic.DOMAINS: "HTTP Settings",
-            Topic.DOMAIN_PORT: "HTTP Settings > Container HTTP Port",
-            Topic.REGISTRY: "Docker Registries > Default Push Registry",
+            Aspect.PLACEMENT: "App Configs > Node ID",
+            Aspect.REPLICAS: "App Configs > Instance Count",
+            Aspect.IMAGE: "Deployment",
+            Aspect.ENVIRONMENT: "App Configs > Environment Variables",
+            Aspect.MOUNTS: "App Configs > Persistent Directories",
+            Aspect.PORTS: "App Configs > Port Mapping",
+            Aspect.NETWORKS: "App Configs > Service Update Override",
+            Aspect.UPDATE_ORDER: "App Configs > Service Update Override",
+            Aspect.DOMAINS: "HTTP Settings",
+            Aspect.DOMAIN_PORT: "HTTP Settings > Container HTTP Port",
+            Aspect.REGISTRY: "Docker Registries > Default Push Registry",
         },
-        keeps=frozenset({Topic.RESOURCES, Topic.HEALTH_CHECK, Topic.LABELS, Topic.OTHER}),
+        keeps=frozenset({Aspect.RESOURCES, Aspect.HEALTH_CHECK, Aspect.LABELS, Aspect.OTHER}),
         pins_by_id=True,
     ),
     DeployTool(
         name="Coolify",
         labels=("coolify.managed", "coolify.applicationId", "coolify.applicationUuid"),
         own_parts=r"coolify(-proxy(_\w+)?|-db|-redis|-realtime|-sentinel)?",
-        places={Topic.PLACEMENT: "Swarm > Custom placement constraints", Topic.REPLICAS: "Swarm > Replicas"},
+        places={Aspect.PLACEMENT: "Swarm > Custom placement constraints", Aspect.REPLICAS: "Swarm > Replicas"},
     ),
     DeployTool(
         name="Dokploy",
@@ -127,19 +129,19 @@ TOOLS = (
         suggests=_suggests_dokploy,
         own_parts=r"dokploy(-postgres|-redis|-traefik|-monitoring)?",
         places={
-            Topic.PLACEMENT: "Swarm > Placement",
-            Topic.REPLICAS: "Replicas",
-            Topic.IMAGE: "its source or image",
-            Topic.ENVIRONMENT: "Environment",
-            Topic.MOUNTS: "Volumes",
-            Topic.PORTS: "Ports",
-            Topic.NETWORKS: "Networks",
-            Topic.RESOURCES: "Resources",
-            Topic.HEALTH_CHECK: "Swarm > Health check",
-            Topic.UPDATE_ORDER: "Swarm > Update config",
-            Topic.DOMAINS: "Domains",
-            Topic.DOMAIN_PORT: "Domains > Container port",
-            Topic.REGISTRY: "Registry",
+            Aspect.PLACEMENT: "Swarm > Placement",
+            Aspect.REPLICAS: "Replicas",
+            Aspect.IMAGE: "its source or image",
+            Aspect.ENVIRONMENT: "Environment",
+            Aspect.MOUNTS: "Volumes",
+            Aspect.PORTS: "Ports",
+            Aspect.NETWORKS: "Networks",
+            Aspect.RESOURCES: "Resources",
+            Aspect.HEALTH_CHECK: "Swarm > Health check",
+            Aspect.UPDATE_ORDER: "Swarm > Update config",
+            Aspect.DOMAINS: "Domains",
+            Aspect.DOMAIN_PORT: "Domains > Container port",
+            Aspect.REGISTRY: "Registry",
         },
         stack_place="its Compose file",
         default_constraint="node.role==manager",

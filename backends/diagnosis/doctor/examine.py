@@ -19,7 +19,7 @@ from backends.diagnosis.faults.fault import NetworkFault, distinct
 from backends.diagnosis.faults.keeping_data import fault_keeping_data, read_data, restarted_by
 from backends.diagnosis.faults.view import SETTLE_TIME, NetworkState, read
 from backends.diagnosis.proxy.model import ProxyRoute
-from backends.diagnosis.proxy.reading import read_listeners, read_static_files
+from backends.diagnosis.proxy.reading import read_files, read_listeners
 from backends.diagnosis.proxy.routes import intended, route_faults, routes_of
 from backends.diagnosis.proxy.settings import proxies
 from backends.model import NetworkCheckFault
@@ -138,7 +138,7 @@ async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
     No HTTP requests are sent.
     """
     snapshot = cluster.snapshot
-    known = proxies(snapshot, await read_static_files(cluster))
+    known = proxies(snapshot, await read_files(cluster))
     backends = (one.backend.key for one in routes_of(snapshot, known, {}) if one.backend is not None)
     nodes = {id for id, one in view.access.items() if one.method is not None} - view.one_shot
     return intended(routes_of(snapshot, known, await read_listeners(cluster, backends, nodes, SETTLE_TIME)))

@@ -49,7 +49,7 @@ def caddy_routes(
                 route = replace(route, problems=(*problems, *route.problems))
                 route = _with_backend(snapshot, route, workloads, label if on_service else "", labels[label])
                 listening = listeners.get(route.backend.key.id, {}) if route.backend is not None else {}
-                wrong = checks.wrong_port(route, listening)
+                wrong = checks.wrong_port(snapshot, route, listening)
                 yield replace(route, problems=(*route.problems, wrong)) if wrong else route
         # Sites that redirect, serve files or import a snippet.
         for site in [key for key in labels if prefix.fullmatch(key) and key[-1] != "."]:

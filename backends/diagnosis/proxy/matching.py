@@ -77,13 +77,16 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
         return replace(fault, evidence=tuple(f"{one.owner.name} has {one.rule_text}" for one in same_host[:4]))
     by_host = {host: one for one in routes for host, _ in one.places if host}
     evidence = [one.problems[0].fault.message for one in routes if one.rule is None and one.problems][:2]
+    evidence += proxy.unread[:2]
     open_rules = [one for one in routes if one.rule is not None and one.matches(request) is None]
     evidence += [f"the rule of {one.name} could not be evaluated: {one.rule_text}" for one in open_rules[:2]]
     for near in get_close_matches(request.host, by_host, 1, 0.9):
         route = by_host[near]
-        evidence.insert(0, f"the closest match is {near}, on {route.owner.name}; the fix adds {request.host} to it")
-        return replace(fault, fix=_add_host(route, near, request.host), evidence=tuple(evidence))
-    return replace(fault, evidence=(f"its labels name {listing(sorted(by_host)) or 'no host'}", *evidence))
+        fix = _add_host(route, near, request.host)
+        what_it_does = f"; the fix adds {request.host} to it" if fix else ""
+        evidence.insert(0, f"the closest match is {near}, on {route.owner.name}{what_it_does}")
+        return replace(fault, fix=fix, evidence=tuple(evidence))
+    return replace(fault, evidence=(f"its routes name {listing(sorted(by_host)) or 'no host'}", *evidence))
 
 
 def _add_host(route: ProxyRoute, near: str, host: str) -> Fix:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from typing import Any
 
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
@@ -12,10 +13,11 @@ from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.patterns import search
 from backends.diagnosis.proxy.rules import RoutedRequest, RouterRule
 from backends.model import Container, Key, Kind, Network, Service, Snapshot
+from backends.state.projects import service_of
 from backends.state.relations import relations
 from backends.util.redaction import redacted_text
 
-TRAEFIK, CADDY = "Traefik", "Caddy"
+TRAEFIK, CADDY, NGINX = "Traefik", "Caddy", "nginx"
 #: No command line can have this character.
 PORT_SLOT = "\0"
 #: The TCP ports on which each service or container listens, by its ID. A port is false if bound only to loopback.
@@ -24,7 +26,7 @@ Listeners = Mapping[str, Mapping[int, bool]]
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """A service or a standalone container."""
+    """A service or a standalone container. As the owner of routes, also a file: see ``file_owner``."""
 
     key: Key
     name: str
@@ -37,6 +39,8 @@ class Workload:
     """The IDs of the nodes that run this service or container; empty if the service's tasks are not loaded."""
     ports: tuple[int, ...]
     """The ports inside the container that are published or exposed."""
+    dns_names: frozenset[str] = frozenset()
+    """Its name and its known aliases, in lower case."""
 
     @property
     def is_service(self) -> bool:
@@ -76,10 +80,16 @@ def workload_of(snapshot: Snapshot, item: Service | Container) -> Workload:
         running = bool(item.running or nodes or not item.has_counts)
         ports = tuple(port.target for port in item.ports if port.protocol == "tcp")
         networks = index.networks_of(item)
-        return Workload(item.key, item.name, item.labels, item.container_labels, networks, running, nodes, ports)
+        names = _lowered(item.name, *(alias for network in item.networks for alias in network.aliases))
+        return Workload(item.key, item.name, item.labels, item.container_labels, networks, running, nodes, ports, names)
     networks = tuple(filter(None, (index.network(one.network_id or one.network) for one in item.networks)))
     nodes, ports = frozenset({item.node_id}), tuple(port.container_port for port in item.ports)
-    return Workload(item.key, item.name, {}, item.labels, networks, item.state == "running", nodes, ports)
+    names = _lowered(item.name, service_of(item), *(alias for network in item.networks for alias in network.aliases))
+    return Workload(item.key, item.name, {}, item.labels, networks, item.state == "running", nodes, ports, names)
+
+
+def _lowered(*names: str) -> frozenset[str]:
+    return frozenset(name.lower() for name in names)
 
 
 def services_and_containers(snapshot: Snapshot) -> Iterator[Service | Container]:
@@ -90,7 +100,7 @@ def services_and_containers(snapshot: Snapshot) -> Iterator[Service | Container]
 
 @dataclass(frozen=True, slots=True)
 class ReverseProxy:
-    """A reverse proxy that is configured by labels."""
+    """A reverse proxy that is configured by labels or files."""
 
     kind: str
     workload: Workload
@@ -106,6 +116,10 @@ class ReverseProxy:
     """The separate caddy-docker-proxy controller that reads the labels, if this proxy runs in ``server`` mode."""
     spelling: Mapping[str, str] = field(default_factory=dict)
     """Maps the lower-case name of each Traefik entry point to its real name, which routers must match exactly."""
+    route_files: Mapping[str, Any] | None = None
+    """The parsed files that define routes, by path; ``None`` if they were not looked for."""
+    unread: tuple[str, ...] = ()
+    """Why some of its files are missing or incomplete, as clauses."""
 
     @property
     def name(self) -> str:
@@ -115,6 +129,12 @@ class ReverseProxy:
         """Returns the networks on which the proxy can connect to ``other``."""
         own = {one.id for one in self.workload.networks if not one.ingress}
         return [one for one in other.networks if one.id in own]
+
+
+def file_owner(proxy: ReverseProxy, path: str) -> Workload:
+    """Stands for a proxy's file where routes need an owner. No docker command changes it."""
+    key = Key(Kind.CONFIG, f"{proxy.workload.key.id}:{path}")
+    return Workload(key, path, {}, {}, (), True, proxy.workload.node_ids, ())
 
 
 class RouteEffect(Enum):
@@ -167,11 +187,11 @@ def problem(
 
 @dataclass(frozen=True, slots=True)
 class ProxyRoute:
-    """A Traefik router or a Caddy ``reverse_proxy`` directive as defined by labels, whether or not it works."""
+    """A Traefik router, a Caddy ``reverse_proxy`` directive or an nginx location, whether or not it works."""
 
     proxy: ReverseProxy
     owner: Workload
-    """The service or container whose labels define the route."""
+    """The service or container whose labels define the route, or the file that does."""
     name: str
     rule_text: str
     rule: RouterRule | None
@@ -212,6 +232,10 @@ class ProxyRoute:
             for option in (one for one in options if one.startswith(prefixes)):
                 return f"traefik.http.middlewares.{name.partition('@')[0]}.{option}={options[option]}"
         return ""
+
+    @property
+    def is_from_file(self) -> bool:
+        return self.owner.key.kind is Kind.CONFIG
 
     @property
     def only_redirects(self) -> bool:

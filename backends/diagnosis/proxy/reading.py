@@ -1,4 +1,4 @@
-"""Reads reverse proxies' static configuration files, and the ports on which their backends listen.
+"""Reads reverse proxies' configuration files, and the ports on which their backends listen.
 
 Neither is part of the cluster state that dnet-tui keeps loaded.
 """
@@ -6,38 +6,105 @@ Neither is part of the cluster state that dnet-tui keeps loaded.
 from __future__ import annotations
 
 import asyncio
-import base64
-import posixpath
 import tarfile
-from collections.abc import Collection, Iterable
-from typing import BinaryIO
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Any
 
-from backends.diagnosis.proxy.model import Listeners, ReverseProxy
-from backends.diagnosis.proxy.settings import StaticFiles, proxies
-from backends.model import Key, Kind, Snapshot
+from backends.diagnosis.proxy import nginx, traefik_files
+from backends.diagnosis.proxy.files import ProxyFileReader, Unreadable, containers_of
+from backends.diagnosis.proxy.model import NGINX, Listeners, ReverseProxy
+from backends.diagnosis.proxy.settings import FilesByProxy, ProxyFiles, proxies, route_sources
+from backends.model import Key, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe.responses import ContainerNetState
-from backends.state.relations import relations
 from backends.util.errors import BackendError
 
-_MAX_FILE = 256 << 10
-#: Seconds for each read.
-_TIMEOUT = 2.0
+#: Seconds for each read, and for that of a directory.
+_TIMEOUT, _FOLDER_TIMEOUT = 2.0, 5.0
 
 
-async def read_static_files(cluster: Cluster) -> StaticFiles:
-    """Reads the static configuration file, such as ``traefik.yml``, of each proxy. Never raises ``BackendError``."""
-    snapshot, files = cluster.snapshot, dict[str, tuple[str, str] | None]()
+async def read_files(cluster: Cluster, snapshot: Snapshot | None = None) -> FilesByProxy:
+    """Reads each proxy's static configuration, and then the files with its routes. Never raises ``BackendError``."""
+    snapshot = snapshot or cluster.snapshot
+    files: dict[str, ProxyFiles] = {}
 
-    async def read(proxy: ReverseProxy) -> None:
-        try:
-            async with asyncio.timeout(_TIMEOUT):
-                files[proxy.workload.key.id] = await _static_file(cluster, proxy)
-        except BackendError, TimeoutError, LookupError, ValueError, tarfile.TarError:
-            pass  # its settings stay unknown
+    def reader_of(proxy: ReverseProxy) -> ProxyFileReader:
+        return ProxyFileReader(cluster, snapshot, proxy.workload.key)
 
-    await asyncio.gather(*(read(one) for one in proxies(snapshot, {}) if one.files))
+    async def read_static(proxy: ReverseProxy) -> None:
+        files[proxy.workload.key.id] = await _static_file(proxy, reader_of(proxy))
+
+    async def read_routes(proxy: ReverseProxy) -> None:
+        id = proxy.workload.key.id
+        files[id] = await _with_routes(files.get(id, ProxyFiles()), proxy, reader_of(proxy))
+
+    await asyncio.gather(*(read_static(proxy) for proxy in proxies(snapshot, {}) if proxy.files))
+    await asyncio.gather(*(read_routes(proxy) for proxy in proxies(snapshot, files) if route_sources(proxy)))
     return files
+
+
+@contextmanager
+def _noting(unread: list[str], subject: str) -> Iterator[None]:
+    try:
+        yield
+    except TimeoutError:
+        unread.append(f"{subject} was not read in time")
+    except (BackendError, Unreadable, ValueError, tarfile.TarError) as error:
+        unread.append(f"{subject} was not read ({str(error).rstrip('.')})")
+
+
+async def _static_file(proxy: ReverseProxy, reader: ProxyFileReader) -> ProxyFiles:
+    unread: list[str] = []
+    with _noting(unread, "its static configuration"):
+        async with asyncio.timeout(_TIMEOUT):
+            for path in sorted(proxy.files, key=lambda path: not reader.is_from_swarm(path)):
+                if (text := await reader.text(path)) is not None:
+                    return ProxyFiles(static=(path, text))
+    return ProxyFiles(is_static_known=not unread, unread=tuple(unread))
+
+
+async def _with_routes(known: ProxyFiles, proxy: ReverseProxy, reader: ProxyFileReader) -> ProxyFiles:
+    suffixes = nginx.SUFFIXES if proxy.kind == NGINX else traefik_files.SUFFIXES
+    texts: dict[str, str] = {}
+    unread: list[str] = []
+    paths = []
+    for path, is_folder in route_sources(proxy):
+        if not is_folder:
+            paths.append(path)
+            continue
+        paths += [each for each in reader.from_swarm_in(path) if each.lower().endswith(suffixes)]
+        with _noting(unread, path):
+            async with asyncio.timeout(_FOLDER_TIMEOUT):
+                texts |= await reader.folder(path, suffixes)
+    for path in paths:
+        with _noting(unread, path):
+            async with asyncio.timeout(_TIMEOUT):
+                text = await reader.text(path)
+            if text is None:
+                raise Unreadable("it does not exist")
+            texts[path] = text
+    documents, problems = await asyncio.to_thread(parse_route_files, proxy.kind, texts)
+    return replace(known, routes=documents, unread=(*unread, *problems))
+
+
+def parse_route_files(kind: str, texts: dict[str, str]) -> tuple[dict[str, Any], list[str]]:
+    """Returns the documents by path, in the order in which the proxy loads them, and why others are missing."""
+    documents: dict[str, Any] = {}
+    problems = []
+    for path, text in sorted(texts.items()):
+        try:
+            if kind == NGINX:
+                documents[path] = nginx.parse_configuration(text)
+                problems += [f"the included {name} was not read" for name in nginx.other_includes(documents[path])]
+            else:
+                documents[path] = traefik_files.parse_document(path, text)
+                problems += [f"{path} is a Go template"] if traefik_files.has_template(text) else []
+        except ValueError as error:
+            rejected = f"{path} {error}, so the proxy loads no change to its files"
+            problems.append(f"{path} is a Go template" if traefik_files.has_template(text) else rejected)
+    return documents, list(dict.fromkeys(problems))
 
 
 async def read_listeners(
@@ -53,7 +120,7 @@ async def read_listeners(
     listeners: dict[str, dict[int, bool]] = {}
 
     async def read(key: Key) -> None:
-        for node_id, id in [one for one in _containers(cluster.snapshot, key) if one[0] in nodes][:1]:
+        for node_id, id in [one for one in containers_of(cluster.snapshot, key) if one[0] in nodes][:1]:
             state = await cluster.inside.request(node_id, ContainerNetState, "container", timeout=_TIMEOUT, at=id)
             if state is not None and state.seconds >= min_age:
                 sockets = [one for one in state.sockets if (one.state, one.protocol) == ("listening", "tcp")]
@@ -62,48 +129,3 @@ async def read_listeners(
 
     await asyncio.gather(*map(read, set(keys)))
     return listeners
-
-
-def _containers(snapshot: Snapshot, key: Key) -> list[tuple[str, str]]:
-    """Returns a (node ID, container ID) pair for each running task of a service, oldest first.
-
-    If ``key`` identifies a container instead of a service, returns the pair for that container.
-    """
-    if key.kind is Kind.CONTAINER:
-        return [(one.node_id, one.id) for one in [snapshot.containers.get(key.id)] if one is not None]
-    tasks = [one for one in relations(snapshot).tasks_of(key.id) if one.is_up]
-    return [(one.node_id, one.container_id) for one in sorted(tasks, key=lambda one: one.created or 0.0)]
-
-
-async def _static_file(cluster: Cluster, proxy: ReverseProxy) -> tuple[str, str] | None:
-    """Returns the path and text of Traefik's static configuration file; ``None`` if there is no such file.
-
-    Raises ``LookupError`` if the file cannot be read.
-    """
-    snapshot, key = cluster.snapshot, proxy.workload.key
-    service, configs, secrets = snapshot.services.get(key.id), {}, set()
-    if service is not None:
-        pairs = zip(service.configs, service.config_ids, strict=False)
-        configs = {posixpath.join("/", path): id for (_, path), id in pairs}
-        secrets = {posixpath.join("/run/secrets", path) for _, path in service.secrets}
-    for path in sorted(proxy.files, key=lambda one: one not in configs and one not in secrets):
-        if path in configs:
-            match await cluster.inspect(Key(Kind.CONFIG, configs[path])):
-                case {"Spec": {"Data": str(data), **spec}} if not spec.get("Templating"):
-                    return path, base64.b64decode(data).decode()
-        if path in configs or path in secrets:
-            raise LookupError(path)
-        node_id, id = min(_containers(snapshot, key), key=lambda one: one[0] != snapshot.node_id)
-        engine = await cluster.engine_at(node_id)
-        if await engine.path_stat(id, path) is not None:
-            return path, await engine.read_files(id, path, _first_file)
-    return None
-
-
-def _first_file(stream: BinaryIO) -> str:
-    with tarfile.open(fileobj=stream, mode="r|") as archive:
-        member = archive.next()
-        file = archive.extractfile(member) if member and member.isfile() and member.size <= _MAX_FILE else None
-        if file is None:
-            raise LookupError("not a small regular file")
-        return file.read().decode()

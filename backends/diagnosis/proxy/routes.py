@@ -9,6 +9,7 @@ from backends.diagnosis.faults.fault import NetworkFault, distinct
 from backends.diagnosis.faults.keeping_data import fault_keeping_data
 from backends.diagnosis.proxy.caddy import caddy_routes
 from backends.diagnosis.proxy.model import (
+    NGINX,
     TRAEFIK,
     Listeners,
     ProxyRoute,
@@ -16,13 +17,14 @@ from backends.diagnosis.proxy.model import (
     services_and_containers,
     workload_of,
 )
+from backends.diagnosis.proxy.nginx import nginx_routes
 from backends.diagnosis.proxy.traefik import TraefikRoutes
 from backends.diagnosis.proxy.traefik_ranking import with_ranking
 from backends.model import Snapshot
 
 
 def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Listeners) -> list[ProxyRoute]:
-    """Returns the routes of the given reverse proxies, as defined by the labels of services and containers.
+    """Returns the routes of the given reverse proxies, as defined by labels and by the files that were read.
 
     Each route includes the problems found in its configuration.
     """
@@ -34,6 +36,8 @@ def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Li
         if proxy.kind == TRAEFIK:
             traefik = TraefikRoutes(snapshot, proxy, workloads, listeners)
             routes += with_ranking(list(traefik.routes()), list(traefik.tcp_catch_alls()))
+        elif proxy.kind == NGINX:
+            routes += nginx_routes(snapshot, proxy, workloads, listeners)
         else:
             routes += caddy_routes(snapshot, proxy, workloads, listeners)
     return [_keeping_data(route, snapshot) if route.problems else route for route in routes]

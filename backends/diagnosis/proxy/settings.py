@@ -4,31 +4,87 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import islice
+from typing import Any
 
-from backends.diagnosis.proxy.model import CADDY, TRAEFIK, ReverseProxy, services_and_containers, workload_of
+from backends.diagnosis.proxy import nginx
+from backends.diagnosis.proxy.model import CADDY, NGINX, TRAEFIK, ReverseProxy, services_and_containers, workload_of
+from backends.diagnosis.proxy.traefik_files import parse_document
 from backends.model import Container, Service, Snapshot
 
-#: The static configuration files that were looked for, by the proxy's ID: (path, text), or ``None`` if there is none.
-StaticFiles = Mapping[str, tuple[str, str] | None]
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxyFiles:
+    """What was read from one proxy. ``routes`` and ``unread`` are as in ``ReverseProxy``."""
+
+    static: tuple[str, str] | None = None
+    """The path and text of Traefik's static configuration."""
+    is_static_known: bool = True
+    """False if there may be such a file, which could not be read."""
+    routes: Mapping[str, Any] | None = None
+    unread: tuple[str, ...] = ()
+
+
+#: By the ID of the proxy's service or container.
+FilesByProxy = Mapping[str, ProxyFiles]
 #: Where Traefik looks for its file in the official image. If it finds one, it ignores arguments and environment.
 _DEFAULT_FILES = tuple(f"{folder}/traefik.{end}" for folder in ("/etc/traefik", "") for end in ("toml", "yaml", "yml"))
 _MAX_SETTINGS = 5000
 
 
-def proxies(snapshot: Snapshot, files: StaticFiles) -> list[ReverseProxy]:
-    """Returns the services and standalone containers that run Traefik 2 or 3, or caddy-docker-proxy."""
+def proxies(snapshot: Snapshot, files: FilesByProxy) -> list[ReverseProxy]:
+    """Returns the services and standalone containers that run Traefik 2 or 3, caddy-docker-proxy or CapRover's nginx.
+
+    A stopped container counts only if no other proxy runs, since it may be a leftover.
+    """
+    recognized = _recognized(services_and_containers(snapshot), snapshot, files)
+    if not any(proxy.workload.running for proxy in recognized):
+        stopped = [each for each in snapshot.containers.values() if not each.service_id and each.state != "running"]
+        newest_first = sorted(stopped, key=lambda container: -(container.created or 0.0))
+        recognized += _recognized(newest_first, snapshot, files)[:1]
+    return [_with_files(proxy, files.get(proxy.workload.key.id, ProxyFiles())) for proxy in recognized]
+
+
+def _with_files(proxy: ReverseProxy, files: ProxyFiles) -> ReverseProxy:
+    return replace(proxy, route_files=files.routes, unread=files.unread)
+
+
+def route_sources(proxy: ReverseProxy) -> list[tuple[str, bool]]:
+    """Returns the paths in a proxy's container that define routes, and whether each is a directory."""
+    if proxy.kind == NGINX:
+        return [(nginx.MAIN_FILE, False), (nginx.FOLDER, True)]
+    settings = proxy.settings or {}
+    folder, file = settings.get("providers.file.directory"), settings.get("providers.file.filename")
+    path = folder or file  # Traefik prefers the directory
+    return [(posixpath.normpath(posixpath.join("/", path)), bool(folder))] if path else []
+
+
+def image_name(item: Service | Container) -> str:
+    """Returns ``traefik`` for ``docker.io/library/traefik:v3``."""
+    return _name_and_tag(item)[0]
+
+
+def _name_and_tag(item: Service | Container) -> tuple[str, str]:
+    name, _, tag = item.image.partition("@")[0].rpartition("/")[2].partition(":")
+    return name, tag
+
+
+def _recognized(items: Iterable[Service | Container], snapshot: Snapshot, files: FilesByProxy) -> list[ReverseProxy]:
     recognized = []
-    for item in services_and_containers(snapshot):
+    for item in items:
         if isinstance(item, Service):
             words, env = (*item.command, *item.args), dict(pair.partition("=")[::2] for pair in item.env)
         else:
             words, env = tuple(item.command.split()), {}
-        image, _, tag = item.image.partition("@")[0].rpartition("/")[2].partition(":")
+        image, tag = _name_and_tag(item)
         options = "\n".join(("", *words, *env)).lower()
-        if image.endswith("traefik") or "\n--providers." in options or "\ntraefik_providers_" in options:
+        # A container's image is shown as an ID once its tag has moved.
+        is_traefik = image.endswith("traefik") or item.name == "dokploy-traefik"
+        if item.name == "captain-nginx":
+            recognized.append(ReverseProxy(NGINX, workload_of(snapshot, item), settings={}))
+        elif is_traefik or "\n--providers." in options or "\ntraefik_providers_" in options:
             recognized.append(_traefik(snapshot, item, tag if image == "traefik" else "", words, env, files))
         elif image == "caddy-docker-proxy" or "docker-proxy" in words or "CADDY_INGRESS_NETWORKS" in env:
             settings = _lowered(_flags(words)) | {
@@ -61,7 +117,7 @@ def _traefik(
     tag: str,
     words: Sequence[str],
     env: Mapping[str, str],
-    files: StaticFiles,
+    files: FilesByProxy,
 ) -> ReverseProxy:
     flags = _flags(words)
     named = flags.pop(next((key for key in flags if key.lower() == "configfile"), ""), "")
@@ -72,13 +128,14 @@ def _traefik(
     else:
         targets = [mount.destination for mount in item.mounts]
     mounted = [posixpath.join("/", target).rstrip("/") + "/" for target in targets]
+    read = files.get(item.id)
     # A shell may expand variables or add arguments.
     settings = None if "-c" in words else flags or variables
     if not named and settings and not any(f"{path}/".startswith(target) for path in paths for target in mounted):
         paths = ()
-    elif (file := files.get(item.id)) is not None:
-        settings = _parsed(*file)
-    elif item.id not in files or not settings:
+    elif read is not None and read.static is not None:
+        settings = _parsed(*read.static)
+    elif read is None or not read.is_static_known or not settings:
         settings = None
     arguments = item.args if isinstance(item, Service) and settings is flags else ()
     # Of several spellings, Traefik keeps that of the first key in sort order.
@@ -110,14 +167,10 @@ def _flags(words: Sequence[str]) -> dict[str, str]:
 
 def _parsed(path: str, text: str) -> dict[str, str] | None:
     """Returns the settings in a TOML or YAML file; ``None`` if it is not valid."""
-    import tomllib
-
-    import yaml
-
     try:
-        document = tomllib.loads(text) if path.endswith(".toml") else yaml.safe_load(text)
-        return dict(islice(_flattened("", document), _MAX_SETTINGS)) if isinstance(document, dict) else None
-    except ValueError, yaml.YAMLError, RecursionError:
+        document = parse_document(path, text)
+        return dict(islice(_flattened("", document), _MAX_SETTINGS)) if document else None
+    except ValueError, RecursionError:
         return None
 
 

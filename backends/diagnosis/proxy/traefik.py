@@ -1,4 +1,4 @@
-"""Derives a Traefik instance's routes from labels, in the same way as Traefik's Swarm and Docker providers."""
+"""Derives a Traefik instance's routes in the same way as its Swarm, Docker and file providers."""
 
 from __future__ import annotations
 
@@ -35,7 +35,9 @@ from backends.diagnosis.proxy.rules import (
 from backends.diagnosis.proxy.settings import is_true
 from backends.diagnosis.proxy.traefik_building import absence, is_enabled, middleware_mistake
 from backends.diagnosis.proxy.traefik_conflicts import conflicts
+from backends.diagnosis.proxy.traefik_files import file_sources, server_urls
 from backends.diagnosis.proxy.traefik_labels import LabelSource, from_version_1, items, read_labels, traefik_only
+from backends.diagnosis.proxy.upstreams import with_upstream
 from backends.model import Network, Snapshot
 from backends.util.quoting import join
 from backends.util.redaction import redacted_text
@@ -105,6 +107,8 @@ class TraefikRoutes:
         self._reads_containers = proxy.settings is None or (is_enabled(settings, "providers.docker") and not swarm_mode)
         self._entry_points = entry_points(proxy)
         self._sources = [source for one in workloads if (source := self._source(one)) is not None]
+        self._sources += file_sources(proxy)
+        self._workloads = workloads
         self._defined: dict[str, dict[str, list[LabelSource]]] = defaultdict(lambda: defaultdict(list))
         for source in self._sources:
             for kind in ("routers", "services", "middlewares"):
@@ -118,7 +122,8 @@ class TraefikRoutes:
         for source in filter(self._is_wanted, self._sources):
             routers = source.routers
             is_http = source.labels.has("http.services.", "enable") and not source.labels.has("tcp.", "udp.")
-            if not routers and is_http and len(source.services) == 1 and used.isdisjoint(source.services):
+            has_default_router = not routers and is_http and not source.is_file
+            if has_default_router and len(source.services) == 1 and used.isdisjoint(source.services):
                 route = self._route(source, source.name, {})
                 # Hardly anyone relies on the built-in rule, whose host is the service's name.
                 if not self._setting(source, "defaultrule"):
@@ -161,6 +166,8 @@ class TraefikRoutes:
     # -- services and containers -----------------------------------------------------------------------------
 
     def _provider(self, source: LabelSource) -> str:
+        if source.is_file:
+            return "file"
         return self._swarm_provider if source.swarm else "docker"
 
     def _setting(self, source: LabelSource, name: str, default: str = "") -> str:
@@ -359,6 +366,9 @@ class TraefikRoutes:
         definitions = self._middlewares(source, name, options.get("middlewares", ""), middlewares, problems)
         route = replace(route, middleware_options=definitions)
         service = options.get("service", "")
+        if source.is_file and not (service and options.get("rule")):
+            lacking = "service" if options.get("rule") else "rule"
+            return replace(route, problems=(*problems, _dropped(source, name, f"no {lacking}", f"has no {lacking}")))
         if not service and len(source.services) > 1:
             message = (
                 f"Traefik ignores the router {name}: {source.owner.name} defines several Traefik services, "
@@ -442,7 +452,8 @@ class TraefikRoutes:
         return definitions
 
     def _absent(self, source: LabelSource, router: str, kind: str, reference: str) -> Iterator[RouteProblem]:
-        if reason := absence(self._proxy.settings, kind, reference):
+        qualified = f"{reference}@file" if source.is_file and "@" not in reference else reference
+        if reason := absence(self._proxy.settings, kind, qualified):
             why = f"uses the {kind[:-1]} {reference}, which does not exist: {reason}"
             yield _dropped(source, router, f"unknown {kind[:-1]}", why)
 
@@ -560,11 +571,14 @@ class TraefikRoutes:
         suggest a corrected label. It is empty if the reference is not in the router's own labels.
         """
         name, _, provider = text.partition("@")
-        if provider not in ("", "docker", "swarm"):
+        defined, provider = self._defined[kind].get(name, []), provider or self._provider(source)
+        of_same_sort = [one for one in defined if one.is_file == (provider == "file")]
+        has_all_files = self._proxy.route_files is not None and not self._proxy.unread
+        is_known = (has_all_files or of_same_sort) if provider == "file" else provider in ("docker", "swarm")
+        if not is_known:
             problems += self._absent(source, router, kind, text)
             return None
-        defined, provider = self._defined[kind].get(name, []), provider or self._provider(source)
-        visible = [one for one in defined if self._provider(one) == provider or not self._proxy.version]
+        visible = [one for one in of_same_sort if self._provider(one) == provider or not self._proxy.version]
         if visible:
             definer = source if source in visible else min(visible, key=lambda one: len(one.problems))
             inherited = [one for one in definer.problems if one not in problems]
@@ -626,6 +640,8 @@ class TraefikRoutes:
     ) -> ProxyRoute:
         options, backend = target.services[service], target.owner
         problems += self._conflicts[backend.key].get(("services", service), ())
+        if target.is_file:
+            return self._with_servers(replace(route, service_options=options, problems=tuple(problems)), service)
         if url := options.get(_URL):
             return replace(route, upstream=url, problems=tuple(problems))
         if target.swarm and options.get(_PORT) and not _number(options[_PORT]):
@@ -641,9 +657,16 @@ class TraefikRoutes:
             networks=networks,
             virtual_ip=self._uses_virtual_ip(target),
         )
-        if wrong := checks.wrong_port(route, self._listeners.get(backend.key.id, {})):
+        if wrong := checks.wrong_port(self._snapshot, route, self._listeners.get(backend.key.id, {})):
             problems.append(replace(wrong, certain=not route.only_redirects))
         return replace(route, problems=tuple(problems))
+
+    def _with_servers(self, route: ProxyRoute, service: str) -> ProxyRoute:
+        """Only a file's service with one server has a backend. Of several, Traefik may leave out those that fail."""
+        urls = server_urls(route.service_options)
+        if len(urls) != 1:
+            return replace(route, upstream=", ".join(urls) or f"{service}@file")
+        return with_upstream(self._snapshot, route, urls[0], self._workloads, self._listeners)
 
     def _networks(self, source: LabelSource, problems: list[RouteProblem]) -> tuple[Network, ...]:
         """Returns the networks over which Traefik may connect to a backend.

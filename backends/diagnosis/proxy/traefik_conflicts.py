@@ -29,7 +29,7 @@ def conflicts(
     for kind in ("routers", "services", "middlewares") if not source.problems else ():
         for name in source.labels.group(kind):
             for other in definers[kind][name]:
-                if other is source or other.problems or other.swarm != source.swarm:
+                if other is source or other.problems or other.swarm != source.swarm or source.is_file or other.is_file:
                     continue
                 if _differ(source, other, kind, name) or (kind == "services" and _are_unrelated(source, other, name)):
                     rivals.setdefault((kind, name), other)

@@ -40,13 +40,17 @@ class TraefikLabels:
 
 @dataclass(slots=True)
 class LabelSource:
-    """The Traefik labels of one service or container, as read by Traefik's Swarm or Docker provider."""
+    """The Traefik labels of one service or container, as read by Traefik's Swarm or Docker provider.
+
+    A file of the file provider has the same form.
+    """
 
     owner: Workload
     labels: TraefikLabels
     swarm: bool
     """True for service labels, false for container labels."""
     problems: list[RouteProblem] = field(default_factory=list)
+    is_file: bool = False
 
     @property
     def name(self) -> str:
@@ -57,7 +61,8 @@ class LabelSource:
         return self.services_of("http")
 
     def services_of(self, protocol: str) -> dict[str, dict[str, str]]:
-        return self.labels.group("services", protocol) or {self.name: {}}
+        defined = self.labels.group("services", protocol)
+        return defined if defined or self.is_file else {self.name: {}}
 
     @property
     def routers(self) -> dict[str, dict[str, str]]:

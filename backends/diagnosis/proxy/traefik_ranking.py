@@ -80,7 +80,8 @@ def _lost_to(rival: ProxyRoute, route: ProxyRoute) -> Iterator[RouteProblem]:
     redirects, or if its rule is more specific.
     """
     # Traefik merges routers and services of the same name.
-    is_same = rival.name == route.name or rival.backend is route.backend or rival.port_label == route.port_label
+    shares_label = rival.port_label == route.port_label and not route.is_from_file
+    is_same = rival.name == route.name or rival.backend is route.backend or shares_label
     if rival.backend is None or is_same or rival.only_redirects or "priority" in {*rival.options, *route.options}:
         return
     cause, owner = FaultCause.INVALID_LABELS, rival.owner

@@ -91,13 +91,11 @@ async def run_trace(
 
     snapshot = cluster.snapshot
     if is_url(text):
-        from backends.diagnosis.trace.url import parse_url, trace_url, url_nodes
+        from backends.diagnosis.trace.url import parse_url, trace_url
 
         if isinstance(url := parse_url(text), str):
             raise LookupError(url)
-        if prepare is not None:
-            await prepare(url_nodes(snapshot, url, source))
-        return await trace_url(cluster, url, source)
+        return await trace_url(cluster, url, source, prepare)
     if isinstance(parsed := parse_endpoint(text), str):
         raise LookupError(parsed)
     if source is None:

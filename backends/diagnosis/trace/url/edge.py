@@ -81,6 +81,8 @@ def check_outside(evidence: UrlEvidence) -> Step:
 
 def check_published(evidence: UrlEvidence) -> Step:
     port, result = evidence.url.port, evidence.connected.get(evidence.entry)
+    if result != "open" and evidence.stopped_proxy is not None:
+        return failed(PUBLISHED, evidence.stopped_proxy)
     if not evidence.entry:
         return unknown(PUBLISHED, f"no service publishes port {port}, so the swarm was not tested")
     tested = {evidence.place(one): outcome for one, outcome in evidence.connected.items() if one in evidence.nodes}

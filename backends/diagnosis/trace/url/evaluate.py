@@ -120,7 +120,11 @@ def _is_ours(evidence: UrlEvidence) -> bool:
     That is the case if a reverse proxy has a route for the host. If dnet-tui cannot read the proxy's routes, it is
     enough that the proxy was seen forwarding the request.
     """
-    return knows_host(evidence.routes, evidence.url.host) or (evidence.proxy is None and evidence.dialled is not None)
+    return _has_route(evidence) or (evidence.proxy is None and evidence.dialled is not None)
+
+
+def _has_route(evidence: UrlEvidence) -> bool:
+    return evidence.stopped_proxy is not None or knows_host(evidence.routes, evidence.url.host)
 
 
 def _cause(evidence: UrlEvidence, outer: NetworkFault | None, inner: NetworkFault | None) -> NetworkFault | None:
@@ -130,9 +134,7 @@ def _cause(evidence: UrlEvidence, outer: NetworkFault | None, inner: NetworkFaul
     """
     if not evidence.outside:
         # Users may resolve a name that the client does not.
-        return (
-            inner if outer is None or (inner is not None and knows_host(evidence.routes, evidence.url.host)) else outer
-        )
+        return inner if outer is None or (inner is not None and _has_route(evidence)) else outer
     relayed, direct = evidence.outside_response, evidence.response
     if relayed is None or inner is None or http.is_served(relayed) or relayed.failed in ("tls", "certificate"):
         return outer

@@ -54,10 +54,12 @@ class UrlEvidence:
     """The service or container that receives the request first: a reverse proxy, or the web server itself."""
     front_port: int = 0
     proxy: ReverseProxy | None = None
-    """Set if ``front`` is a reverse proxy whose routing labels dnet-tui can parse, such as Traefik."""
+    """Set if ``front`` is a reverse proxy whose routes dnet-tui can read, such as Traefik."""
     unpublished: ProxyRoute | None = None
     """A proxy route that would serve the URL if the proxy published the URL's port. Set only if nothing publishes it.
     """
+    stopped_proxy: NetworkFault | None = None
+    """Set if a proxy has a route for the URL's host, but is a container that does not run."""
     routes: list[ProxyRoute] = field(default_factory=list)
     forwardings: dict[str, Forwarding] = field(default_factory=dict)
     """What a packet capture showed in each proxy container, by name: whether it got the request and where it sent it.
@@ -92,7 +94,7 @@ class UrlEvidence:
 
     @property
     def route(self) -> ProxyRoute | None:
-        """The reverse proxy route that matches the URL, according to the services' labels.
+        """The reverse proxy route that matches the URL, according to its labels and files.
 
         ``None`` if no route matches, or if a packet capture showed that the proxy sent the request to a different
         service.

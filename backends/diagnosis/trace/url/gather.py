@@ -18,11 +18,13 @@ from typing import Any
 
 from msgspec import structs
 
-from backends.diagnosis.proxy.matching import chosen_route, ignored_route
+from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.proxy.checks import stopped_proxy
+from backends.diagnosis.proxy.matching import chosen_route, ignored_route, knows_host
 from backends.diagnosis.proxy.model import ReverseProxy, RouteEffect
-from backends.diagnosis.proxy.reading import read_listeners, read_static_files
+from backends.diagnosis.proxy.reading import read_listeners
 from backends.diagnosis.proxy.routes import routes_of
-from backends.diagnosis.proxy.settings import proxies
+from backends.diagnosis.proxy.settings import FilesByProxy, proxies
 from backends.diagnosis.trace.ends import TraceEndpoint, end_of
 from backends.diagnosis.trace.report import TraceReport
 from backends.diagnosis.trace.run import trace
@@ -80,11 +82,10 @@ class UrlTester:
         """
         self._reachable: set[str] = set()
 
-    async def run(self, node_ids: Iterable[str]) -> None:
+    async def run(self, node_ids: Iterable[str], files: FilesByProxy) -> None:
         """Runs all tests of the URL and stores the results in the ``UrlEvidence``. Never raises ``BackendError``."""
         evidence = self._evidence
         try:
-            files = self._start(read_static_files(self._cluster))
             evidence.access = await self._cluster.inside.check_access(node_ids)
             self._reachable = {one.node_id for one in evidence.access if one.method is not None}
             if evidence.client.node_id not in self._reachable:
@@ -93,8 +94,10 @@ class UrlTester:
             await self._resolve()
             await self._choose_entry()
             outside = self._start(self._request_outside())
+            known = proxies(evidence.snapshot, files)
+            evidence.stopped_proxy = self._stopped_proxy(known)
             if evidence.entry:
-                self._find_front(proxies(evidence.snapshot, await files))
+                self._find_front(known)
                 await self._follow_request()
             await outside
             await self._finish([one for one in self._tasks if one not in self._traces], started + _FAILING_SECONDS)
@@ -185,6 +188,15 @@ class UrlTester:
         if not inside:
             await others
         evidence.entry = first_open(inside or nodes)
+
+    def _stopped_proxy(self, known: Sequence[ReverseProxy]) -> NetworkFault | None:
+        """A stopped container publishes no port, so only its routes show that it was meant to get the request."""
+        snapshot = self._evidence.snapshot
+        for proxy in known:
+            fault = stopped_proxy(snapshot, proxy)
+            if fault and knows_host(routes_of(snapshot, [proxy], {}), self._evidence.url.host):
+                return fault
+        return None
 
     def _find_front(self, known: Sequence[ReverseProxy]) -> None:
         evidence, snapshot = self._evidence, self._evidence.snapshot

@@ -17,7 +17,7 @@ from backends.diagnosis.faults.fault import NetworkFault, see
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.matching import chosen_route, ignored_route, knows_host, no_route
-from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, RouteEffect
+from backends.diagnosis.proxy.model import CADDY, NGINX, TRAEFIK, ProxyRoute, RouteEffect
 from backends.diagnosis.trace.path import VIRTUAL
 from backends.diagnosis.trace.report import PORT, HopResult
 from backends.diagnosis.trace.url import http
@@ -25,6 +25,7 @@ from backends.diagnosis.trace.url.edge import Step, failed, passed, unknown
 from backends.diagnosis.trace.url.evidence import UrlEvidence, address_user
 from backends.diagnosis.trace.url.logged import last_errors, logged_fault, middleware_fault, provider_fault, stale_note
 from backends.diagnosis.trace.url.scheme import scheme_fault
+from backends.model.access.names import is_address
 from backends.nodes.probe.web import WebResponse
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -73,7 +74,11 @@ def is_unrouted(evidence: UrlEvidence, response: WebResponse) -> bool:
     if evidence.proxy is None or evidence.forwarding.address:
         return False
     route = evidence.route
-    if evidence.proxy.kind != TRAEFIK:
+    if evidence.proxy.kind == NGINX:
+        # CapRover's default server sends a page of its own, with 200 for the root.
+        has_all_files = evidence.proxy.route_files is not None and not evidence.proxy.unread
+        return has_all_files and route is None and response.status in (200, 404) and not is_address(evidence.url.host)
+    if evidence.proxy.kind == CADDY:
         is_dropped = route is None or bool(provider_fault(evidence, evidence.proxy) or logged_fault(evidence, route))
         # A site that only forwards never sends the empty page, so that page means the site is missing. A refused
         # handshake does not prove that: the site may exist, but not have its certificate yet.
@@ -104,7 +109,7 @@ def closed_port_fault(evidence: UrlEvidence) -> NetworkFault | None:
     """
     proxy, route = evidence.proxy, evidence.route
     fault = evidence.to_front.fault if evidence.to_front is not None else None
-    if proxy is None or proxy.kind == TRAEFIK or fault is None or fault.cause not in _CLOSED_PORT:
+    if proxy is None or proxy.kind != CADDY or fault is None or fault.cause not in _CLOSED_PORT:
         return None
     if route is None:
         return no_route(proxy, evidence.routes, evidence.request)
@@ -135,10 +140,19 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
             return unknown(ROUTE, _not_evaluated(route), *last_errors(evidence))
         why = stale_note(evidence) or ("its static configuration could not be read" if proxy.settings is None else "")
         missing = f"the router {route.name}" if proxy.kind == TRAEFIK else "that site"
-        text = f"the labels of {route.owner.name} match, but {proxy.name} does not have {missing}"
+        source = (
+            f"a route in {route.owner.name} matches"
+            if route.is_from_file
+            else f"the labels of {route.owner.name} match"
+        )
+        why = why or "; ".join(proxy.unread[:2])
+        text = f"{source}, but {proxy.name} does not have {missing}"
         return unknown(ROUTE, f"{text}; {why}" if why else text, *last_errors(evidence))
     if not http.is_served(response) and (lost := _route_conflict(evidence)):
         return failed(ROUTE, lost)
+    has_no_backend = route is not None and route.backend is None and dialled is None
+    if route and has_no_backend and response.status == 502 and (unresolved := route.having(RouteEffect.UNREACHABLE)):
+        return failed(ROUTE, unresolved.fault)
     if route is not None and (dialled is not None or route.matches(evidence.request)):
         target = f"{route.backend.name}:{route.port or evidence.backend_port}" if route.backend else route.upstream
         target = target or listing(route.middlewares) or route.owner.name
@@ -147,7 +161,7 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     if route is not None:
         return unknown(ROUTE, _not_evaluated(route))
     if dialled is None:
-        why = f"no service's routing labels are known to match this URL; {evidence.front_name} may have other routes"
+        why = f"no route is known to match this URL; {evidence.front_name} may have other routes"
         return unknown(ROUTE, why)
     text = f"{evidence.backend.name if evidence.backend is not None else bracketed(dialled.host)}:{dialled.port}"
     if evidence.backend is None and dialled.result != "open" and _is_gateway_error(evidence, response):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.diagnosis.proxy.reading import read_static_files
-from backends.diagnosis.proxy.settings import StaticFiles, proxies
+from backends.diagnosis.proxy.reading import read_files
+from backends.diagnosis.proxy.settings import FilesByProxy, proxies, route_sources
 from backends.model import Snapshot
 from backends.model.api import Interest
 from tui.screens.pages.list import ListPage
@@ -18,13 +18,15 @@ from tui.views.tables.network.routes import RouteRow, routes_table
 class RoutesPage(ListPage):
     """Page that lists the HTTP routes of the cluster's reverse proxies, such as Traefik.
 
-    The proxies' configuration files are read each time the page opens, and again when a proxy changes.
+    The proxies' configuration files are read each time the page opens, and again when a proxy or any service changes,
+    as it does when a deploy tool rewrites them.
     """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, routes_table(lambda: self._files))
-        self._files: StaticFiles = {}
+        self._files: FilesByProxy = {}
         self._read_for: object = None
+        self._is_reading = False
         self._proxy_ids: frozenset[str] = frozenset()
         self._page_actions |= {"routes-trace": self._trace}
 
@@ -55,17 +57,21 @@ class RoutesPage(ListPage):
     def _read_files(self, snapshot: Snapshot) -> None:
         detected = proxies(snapshot, {})
         self._proxy_ids = frozenset(proxy.workload.key.id for proxy in detected if proxy.workload.is_service)
-        versions = [
-            (snapshot.services.get(proxy.workload.key.id), proxy.workload.node_ids) for proxy in detected if proxy.files
-        ]
-        if versions and versions != self._read_for:
-            self._read_for = versions
+        with_files = [proxy.workload for proxy in detected if proxy.files or route_sources(proxy)]
+        places = [(workload.key, workload.node_ids) for workload in with_files]
+        versions = places, {id: service.version for id, service in snapshot.services.items()}
+        if places and versions != self._read_for and not self._is_reading:
+            self._read_for, self._is_reading = versions, True
             self.ui.start_task(self._read(), "reading the configuration of proxies")
 
     async def _read(self) -> None:
-        self._files = await read_static_files(self.ui.cluster)
+        try:
+            self._files = await read_files(self.ui.cluster)
+        finally:
+            self._is_reading = False
         if self.is_mounted:
             self.reload_rows()
+            self._read_files(self.ui.cluster.snapshot)
 
     def _trace(self) -> None:
         row: RouteRow | None = self.one_row()

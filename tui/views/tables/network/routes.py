@@ -1,6 +1,6 @@
 """The table of reverse proxy routes, which shows the service that each host name and URL path is forwarded to.
 
-The routes come from the Traefik and caddy-docker-proxy labels on services and containers.
+The routes come from labels and from the proxies' files. A row with the host ``?`` stands for those that were not read.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from backends.state.relations import relations
 from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing
+from tui.text.fit import wrapped
 from tui.text.span import Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.sheet import Sheet, one_row
@@ -27,7 +28,7 @@ from tui.views.tables.spec import Column, Record, TableSpec
 
 if TYPE_CHECKING:  # every table is imported at start-up, for its sort keys
     from backends.diagnosis.proxy.model import ProxyRoute
-    from backends.diagnosis.proxy.settings import StaticFiles
+    from backends.diagnosis.proxy.settings import FilesByProxy
 
 _DEPENDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})
 #: The states of a route, worst first.
@@ -44,9 +45,13 @@ class RouteRow(Struct, frozen=True):
     """An example URL that matches this row; empty if the host is not a literal name or the path is a regex."""
     state: str
     reason: str
+    gap: str = ""
+    """On the row for a proxy's unread routes, why they are missing."""
 
     @property
     def place(self) -> str:
+        if self.gap:
+            return "? (other routes)"
         return f"{self.host or '*'}{self.path}" if self.route.rule is not None else self.route.rule_text
 
     @property
@@ -55,11 +60,17 @@ class RouteRow(Struct, frozen=True):
         return backend.name if backend is not None else redacted_text(self.route.upstream) or self.route.owner.name
 
 
-def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
+def _rows(snapshot: Snapshot, files: FilesByProxy) -> Iterator[RouteRow]:
+    from backends.diagnosis.proxy.gaps import gaps_of
+    from backends.diagnosis.proxy.model import ProxyRoute
     from backends.diagnosis.proxy.routes import intended, routes_of
     from backends.diagnosis.proxy.settings import proxies
 
-    for route in intended(routes_of(snapshot, proxies(snapshot, files), {})):
+    known = proxies(snapshot, files)
+    for gap in gaps_of(snapshot, known):
+        unknown = ProxyRoute(gap.proxy, gap.proxy.workload, "", "", None)
+        yield RouteRow(unknown, "?", "", "", "unknown", gap.summary, redacted_text(gap.message))
+    for route in intended(routes_of(snapshot, known, {})):
         for host, path in route.places:
             yield RouteRow(route, host, path, _url(snapshot, route, host, path), *_state(route))
 
@@ -86,10 +97,12 @@ def _state(route: ProxyRoute) -> tuple[str, str]:
 
     if not route.proxy.workload.running:
         return "failing", "proxy not running"
+    runs = (route.backend or route.owner).running if route.is_from_file else route.owner.running
     for problem in route.problems[:1]:
-        if not problem.certain and route.owner.running and route.proxy.settings is None:
+        lacks_backend = route.backend is None and problem.effect is RouteEffect.UNREACHABLE
+        if not problem.certain and runs and (route.proxy.settings is None or lacks_backend):
             return "unknown", problem.summary
-        if not problem.certain and (route.owner.running or problem.fault.fix):
+        if not problem.certain and (runs or problem.fault.fix):
             return "inactive", problem.summary
         return "degraded" if problem.effect is RouteEffect.UNRELIABLE else "failing", problem.summary
     return ("unknown", "configuration not read") if route.proxy.settings is None else ("valid", "")
@@ -122,7 +135,9 @@ def _state_cell(row: RouteRow, ctx: RenderContext) -> Line:
 
 
 _FIELDS = {
-    "host path url service target_port proxy router state reason": "",
+    "host": "`?` in a row that stands for routes that could not be read; `message` says why",
+    "path url service target_port proxy router state reason": "",
+    "file": "The proxy's file that defines the route; empty if labels do",
     "cause message fix": "Of the route's first problem, as in `doctor`",
 }
 
@@ -137,22 +152,28 @@ def _record(row: RouteRow, ctx: RenderContext) -> Record:
         "target_port": row.route.port or None,
         "proxy": row.route.proxy.name,
         "router": row.route.name,
+        "file": row.route.owner.name if row.route.is_from_file else "",
         "state": row.state,
         "reason": row.reason,
         "cause": fault.cause.value if fault is not None else "",
-        "message": fault.message if fault is not None else "",
+        "message": fault.message if fault is not None else row.gap,
         "fix": str(fault.fix) if fault is not None else "",
     }
 
 
 def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     route, sheet = row.route, Sheet(ctx, cells)
+    if row.gap:
+        sheet.section("Incomplete list", row.gap)
+        sheet.note("To test a URL that is not listed, type :trace URL.")
+        return sheet.detail(row.place, tuple(wrapped(row.gap, cells)), "")
     target = line((row.service, "bold"), f", port {route.port}" if route.port else "")
     rule = redacted_text(route.rule_text)
     sheet.fact("state", _state_cell(row, ctx))
     sheet.fact("url", row.url)
     sheet.fact("proxy", f"{route.proxy.name} ({route.proxy.kind})")
     sheet.fact("router", route.name)
+    sheet.fact("file", route.owner.name if route.is_from_file else "")
     sheet.fact("rule", rule)
     sheet.fact("middleware", listing(route.middlewares, 12) if route.middlewares else "")
     sheet.fact("target", target)
@@ -161,7 +182,7 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
         sheet.section("Problem", problem.fault.message, *map(muted, problem.fault.evidence))
         sheet.quote("Fix", str(problem.fault.fix), "accent")
     sheet.gap()
-    sheet.note("The state is based only on labels and settings. Run a trace to test the route with a real request.")
+    sheet.note("The state is based only on the configuration. Run a trace to test the route with a real request.")
     fault = route.problems[0].fault if route.problems else None
     compact = (
         one_row("rule", rule),
@@ -171,17 +192,17 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     return sheet.detail(redacted_text(row.place), compact, command_line("dnet-tui trace", row.url) if row.url else "")
 
 
-def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
+def routes_table(files: Callable[[], FilesByProxy]) -> TableSpec[RouteRow]:
     """Returns the definition of the table of reverse proxy routes.
 
-    ``files`` returns the proxies' static configuration files, such as ``traefik.yml``, that have been read so far.
+    ``files`` returns the proxies' configuration files that have been read so far.
     """
     return TableSpec(
         id="routes",
         title="Routes",
         rows=lambda snapshot, _: _rows(snapshot, files()),
         key=lambda r: Key(
-            Kind.ENGINE, f"route/{r.route.proxy.name}/{r.route.owner.key.id}/{r.route.name}/{r.url}/{r.place}"
+            Kind.ENGINE, f"route/{r.route.proxy.name}/{r.route.owner.key.id}/{r.route.name}/{r.url}/{r.place}/{r.gap}"
         ),
         subject=lambda _: None,
         affected=_affected,
@@ -210,7 +231,7 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
         detail=_detail,
         empty=(
             "No routes.",
-            "Routes are read from Traefik and caddy-docker-proxy labels. For other proxies, use :trace URL.",
+            "Routes are read from Traefik, caddy-docker-proxy and CapRover. For others, use :trace URL.",
         ),
         needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONTAINER, Kind.VOLUME}),
         shows_ages=False,

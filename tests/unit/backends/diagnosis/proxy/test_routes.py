@@ -11,7 +11,7 @@ from backends.diagnosis.proxy.matching import chosen_route, ignored_route, no_ro
 from backends.diagnosis.proxy.model import ProxyRoute
 from backends.diagnosis.proxy.routes import intended, route_faults, routes_of
 from backends.diagnosis.proxy.rules import RoutedRequest
-from backends.diagnosis.proxy.settings import StaticFiles, proxies
+from backends.diagnosis.proxy.settings import FilesByProxy, ProxyFiles, proxies
 from backends.model import Network, Service, Snapshot
 from backends.model.service import MountSpec, PublishedPort, ServiceNetwork
 from backends.state.mentions import hosts
@@ -36,7 +36,7 @@ CADDY = service("caddy", image="lucaslorentz/caddy-docker-proxy:ci-alpine")
 
 
 def routes(
-    *services: Service, files: StaticFiles | None = None, ports: dict[int, bool] | None = None
+    *services: Service, files: FilesByProxy | None = None, ports: dict[int, bool] | None = None
 ) -> list[ProxyRoute]:
     networks = {name: Network(id=name, name=name, driver="overlay", scope="swarm") for name in ("public", "back")}
     snapshot = Snapshot(services={one.id: one for one in services}, networks=networks)
@@ -89,9 +89,9 @@ def test_working_or_intended_setup_has_no_fault(services: list[Service]) -> None
 def test_configuration_file_replaces_the_arguments(path: str, text: str) -> None:
     proxy = traefik("--providers.swarm", mounts=(MountSpec(type="bind", target="/etc/traefik"),))
     web = service("web", labels={key: value for key, value in LABELS.items() if key != "traefik.enable"})
-    assert causes(proxy, web, files={"proxy": (path, text)}) == ["no-router"]
-    assert causes(proxy, web, files={"proxy": None}) == []
-    assert routes(proxy, web, files={"proxy": (path, "[")})[0].proxy.settings is None
+    assert causes(proxy, web, files={"proxy": ProxyFiles(static=(path, text))}) == ["no-router"]
+    assert causes(proxy, web, files={"proxy": ProxyFiles()}) == []
+    assert routes(proxy, web, files={"proxy": ProxyFiles(static=(path, "["))})[0].proxy.settings is None
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ import pytest
 
 from backends.diagnosis.proxy.matching import chosen_route, no_route
 from backends.diagnosis.proxy.rules import RoutedRequest
+from backends.diagnosis.proxy.settings import ProxyFiles
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.traefik import program
 from tests.unit.backends.diagnosis.proxy.test_routes import routes, service, traefik
@@ -192,7 +193,8 @@ def test_a_request_for_the_useless_part_of_a_rule_is_explained() -> None:
 @pytest.mark.parametrize(("source", "name"), [("file", "Web"), ("environment", "web")])
 def test_the_fix_spells_an_entry_point_as_the_static_configuration_does(source: str, name: str) -> None:
     env = ("TRAEFIK_PROVIDERS_SWARM=true", "TRAEFIK_ENTRYPOINTS_WEB_ADDRESS=:81") if source == "environment" else ()
-    files = {"proxy": ("/traefik.yml", "{providers: {swarm: {}}, entryPoints: {Web: {address: ':81'}}}")}
+    static = "{providers: {swarm: {}}, entryPoints: {Web: {address: ':81'}}}"
+    files = {"proxy": ProxyFiles(static=("/traefik.yml", static))}
     (route,) = routes(traefik(env=env), service("web", labels=labels("R.entrypoints=WEB")), files=files)
     assert str(route.problems[0].fault.fix).endswith(f".entrypoints={name} web")
 

@@ -1,0 +1,78 @@
+"""Reads the documents of Traefik's file provider into the same form as labels."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from itertools import islice
+
+from backends.diagnosis.proxy.model import ReverseProxy, file_owner
+from backends.diagnosis.proxy.traefik_labels import LabelSource, TraefikLabels
+
+#: The file provider reads no other files of a directory.
+SUFFIXES = (".toml", ".yaml", ".yml")
+#: Options of one router, service or middleware. YAML aliases could otherwise expand without end.
+_MAX_OPTIONS = 500
+_MAX_DEPTH = 8
+
+
+def has_template(text: str) -> bool:
+    """Traefik expands Go templates before it parses a file."""
+    return any("{{" in line for line in text.splitlines() if not line.lstrip().startswith("#"))
+
+
+def parse_document(path: str, text: str) -> Mapping[str, object]:
+    """Raises ``ValueError`` with the reason, which quotes nothing: the file may hold passwords."""
+    import tomllib
+
+    import yaml
+
+    is_toml = path.lower().endswith(".toml")
+    try:
+        document = tomllib.loads(text) if is_toml else yaml.safe_load(text)
+    except ValueError, yaml.YAMLError, RecursionError:
+        raise ValueError(f"is not valid {'TOML' if is_toml else 'YAML'}") from None
+    if not isinstance(document, dict | None):
+        raise ValueError("has no settings")
+    return document or {}
+
+
+def file_sources(proxy: ReverseProxy) -> Iterator[LabelSource]:
+    """Yields one source for each file. Of two definitions with the same name, Traefik keeps the first."""
+    seen: set[tuple[str, str]] = set()
+    for path, document in (proxy.route_files or {}).items():
+        labels = TraefikLabels()
+        for kind in ("routers", "services", "middlewares"):
+            for name, options in _section(_section(document, "http"), kind).items():
+                if (kind, name) in seen:
+                    continue
+                seen.add((kind, name))
+                token = str(len(seen))  # unlike in a label, a name may have dots
+                labels.spelling[token] = str(name)
+                labels.values.update(islice(_options(f"http.{kind}.{token}", options), _MAX_OPTIONS))
+        yield LabelSource(file_owner(proxy, path), labels, swarm=False, is_file=True)
+
+
+def server_urls(options: Mapping[str, str]) -> list[str]:
+    return [url for key, url in options.items() if key.startswith("loadbalancer.servers.") and key.endswith(".url")]
+
+
+def _section(document: object, name: str) -> Mapping[str, object]:
+    members = document.items() if isinstance(document, dict) else ()
+    return next((value for key, value in members if str(key).lower() == name and isinstance(value, dict)), {})
+
+
+def _options(key: str, value: object, depth: int = 0) -> Iterator[tuple[str, str]]:
+    if depth > _MAX_DEPTH or value is None or value == []:
+        yield f"unused.{key}", ""  # counts towards the limit
+    elif isinstance(value, dict) and value:
+        for name, inner in value.items():
+            yield from _options(f"{key}.{str(name).lower()}", inner, depth + 1)
+    elif isinstance(value, list) and any(isinstance(member, dict | list) for member in value):
+        for index, member in enumerate(value):
+            yield from _options(f"{key}.{index}", member, depth + 1)
+    elif isinstance(value, list):
+        yield key, ",".join(map(str, value))
+    elif isinstance(value, dict | bool):
+        yield key, "false" if value is False else "true"
+    else:
+        yield key, str(value)
