@@ -59,7 +59,7 @@ class Action(StrEnum):
     OVERLAP = "overlap"
     """Two containers can write to one volume or bind mount at the same time."""
     REJECT = "reject"
-    """A task cannot start on ``node``, which lacks the source of its bind mount."""
+    """A task cannot start on ``node``, which lacks the source of its bind mount, or its image."""
     UNMOUNT = "unmount"
     """A service no longer mounts a named volume or host path that it had mounted read-write."""
     EXPOSE = "expose"

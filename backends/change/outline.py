@@ -179,6 +179,8 @@ def _moves(plan: Plan, snapshot: Snapshot, full: bool) -> Iterator[Row]:
             note, risk = "data stays behind", RiskLevel.LOSES
         elif moved.stranded:
             note, risk = "cannot start" if moved.rejected else "stays pending", RiskLevel.LOSES
+        elif moved.other_tasks and moved.interruption is not None and moved.interruption.is_outage:
+            note, risk = moved.interruption.note, RiskLevel.STOPS
         elif moved.other_tasks:
             note, risk = f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} stay up", RiskLevel.NONE
         else:

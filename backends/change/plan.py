@@ -18,6 +18,7 @@ from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.kept_volumes import with_kept_volumes
+from backends.change.missing_images import with_missing_images
 from backends.change.overrides.override import OverrideKind
 from backends.change.overrides.respecting import respect
 from backends.change.pins.choice import choose_pins, written_services
@@ -25,7 +26,8 @@ from backends.change.pins.writes import after_extra_pins, keeping_pins, pin_note
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.port_changes import with_effective_ports
 from backends.change.predict import summary
-from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
+from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks, RoutingReader
+from backends.change.predict.overwrites import overwrite_warnings
 from backends.change.prediction import predicted
 from backends.change.request import Request, RequestSequence, knowing, redacted_line, render
 from backends.change.service.aliases import unregistered_aliases
@@ -202,6 +204,7 @@ async def plan(
     env: CommandEnvironment | None = None,
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
+    read_routing: RoutingReader | None = None,
     preflight: PreflightCheck | None = None,
     alongside: Sequence[Request] = (),
 ) -> Plan | tuple[FlagError, ...]:
@@ -223,7 +226,7 @@ async def plan(
     custom_steps = verb_of(request).steps
     if custom_steps is not None:
         compiled = replace(compiled, steps=custom_steps(request, snapshot))
-    inspector = Inspector(snapshot, lookup, engine_of, other_tasks)
+    inspector = Inspector(snapshot, lookup, engine_of, other_tasks, read_routing)
     preflight = preflight or verb_of(request).preflight
 
     async def checked(calls: Compiled, undo: Undo | None = None) -> Plan:
@@ -297,6 +300,8 @@ async def plan_of(
     """
     compiled = await with_placements(await with_effective_ports(compiled, inspector), inspector)
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
+    if not compiled.request.options.flag("skip-checks"):
+        compiled = await with_missing_images(compiled, inspector)
     return preview(compiled.request, inspector.snapshot, compiled, env=env, undo=undo)
 
 
@@ -362,6 +367,9 @@ def preview(
         asides += (how,) if undo.possible else ()
     has_table = description.drain is not None or bool(description.rows)
     cautions = (*description.cautions, *(text for pair in pairs for text in unregistered_aliases(*pair, snapshot)))
+    if compiled is not None and compiled.procedure is None:  # a procedure restores the specs, or words this itself
+        pins = {pin.service: pin.constraint for pin in compiled.pins}
+        cautions = (*overwrite_warnings(effects, pins, snapshot), *cautions)
     description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
     return Plan.of(
         with_warnings(description, effects, moves=not has_table, from_file=isinstance(request, StackDeploy)),

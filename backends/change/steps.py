@@ -22,6 +22,7 @@ from backends.change.stack_change import ServicePort, StackChange
 from backends.model.api import Json
 from backends.model.guard import is_guard_spec
 from backends.model.spec import Spec, as_object, nested
+from backends.model.surroundings import Surroundings
 from backends.util.errors import ApiError, BackendError, BadResponse, NotFound
 from backends.util.redaction import redacted
 
@@ -235,6 +236,8 @@ class Compiled:
     procedure: ProcedureState | None = None
     """The first state of a procedure, whose ``steps`` only describe what its verb will send."""
     pins: tuple[Pin, ...] = ()
+    surroundings: Surroundings | None = None
+    """For a command that empties nodes, what else depends on them."""
 
     def state[S: ProcedureState](self, kind: type[S]) -> S | None:
         """Returns the first state of the procedure, if it is of this kind. One with nothing to do has no state."""

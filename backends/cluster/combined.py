@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from backends.cluster.failover import switched
 from backends.model import (
+    Caches,
     Changes,
     EngineInfo,
     Event,
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
     from backends.model.load import Load
     from backends.model.node_reports import ProcessInfo
     from backends.model.reachability import TraceOutcome
+    from backends.model.surroundings import Routing
     from backends.nodes.cluster_api import RouteSource
     from backends.nodes.metrics.collectors import Collectors
     from backends.nodes.probe.probes import NodeProbePool, OneShotTasks
@@ -131,6 +133,11 @@ class EngineCluster:
 
         return {one.key.id: one.known for one in await diagnose_services(self, service_ids, connects=connects)}
 
+    async def read_routing(self, snapshot: Snapshot) -> Routing:
+        from backends.diagnosis.proxy.routing import read_routing
+
+        return await read_routing(self, snapshot)
+
     async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
         from backends.diagnosis.trace.reachability import reachability
 
@@ -156,6 +163,11 @@ class EngineCluster:
             self._store.snapshot = replace(s, diagnoses={**kept, **diagnoses})
             keys = frozenset(Key(Kind.NODE if id in s.nodes else Kind.SERVICE, id) for id in changed)
             self._store.notify(Changes(keys, frozenset(key.kind for key in keys)))
+
+    def declare_tools(self, tools: Mapping[str, str]) -> None:
+        """Sets ``Snapshot.declared_tools``. Call it before ``start``."""
+        if tools:
+            self._store.snapshot = replace(self.snapshot, declared_tools=tools, caches=Caches())
 
     def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
         self._store.snapshot = replace(self._store.snapshot, network_faults=findings)

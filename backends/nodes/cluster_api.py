@@ -26,6 +26,7 @@ from backends.model.api import (
     RequestStats,
     TcpPipe,
 )
+from backends.model.surroundings import Routing
 
 if TYPE_CHECKING:
     from backends.model.access.questions import Question
@@ -213,6 +214,9 @@ class Cluster(Protocol):
 
         Without ``connects``, it neither logs in to a node nor starts the relay service.
         """
+
+    async def read_routing(self, snapshot: Snapshot) -> Routing:
+        """Reads the routes of the reverse proxies in ``snapshot``. Raises nothing."""
 
     async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
         """Runs a trace from a task of ``snapshot`` to an address. Raises nothing."""

@@ -16,7 +16,8 @@ _HEAD = """# Settings
 These go in `~/.config/dnet-tui/config.toml` (`XDG_CONFIG_HOME` replaces `~/.config`), or the file that
 `DNET_TUI_CONFIG` names. The
 [guide](../configuration.md) has examples, and covers [`[keys]`](../configuration.md#key-bindings),
-[`[aliases]`, `[columns]`](../configuration.md#aliases-and-columns) and the
+[`[aliases]`, `[columns]`](../configuration.md#aliases-and-columns),
+[`[managed_by]`](../platforms.md#name-another-tool) and the
 [files that dnet-tui writes](../configuration.md#files-that-are-written).
 
 ## General settings

@@ -264,6 +264,7 @@ class Composition:
             interest=_first_interest(self._options.view),
             relay=replace(relay, record=record),
         )
+        cluster.declare_tools(self._config.managed_by)
         return cluster
 
     def _failed_session(self, name: str, error: BackendError, context: str) -> Session:

@@ -196,6 +196,8 @@ class Settings:
     """SSH settings by node hostname, ID or name pattern."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """User-defined aliases for the ``:`` prompt, each mapped to the command that it expands to."""
+    managed_by: Mapping[str, str] = field(default_factory=dict)
+    """The name of a deploy tool, by a pattern for the names of services, stacks and Compose projects."""
     columns: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The user's choice of columns for each list view, such as ``services``."""
     commands: Mapping[str, CustomCommand] = field(default_factory=dict)
@@ -411,6 +413,7 @@ class _SettingsReader:
             "swarms": self._named(self._swarm),
             "nodes": self._named(self._node),
             "aliases": self._aliases,
+            "managed_by": self._managed_by,
             "columns": self._columns,
             "commands": self._named(self._command),
             "alarms": self._alarms,
@@ -460,6 +463,17 @@ class _SettingsReader:
             else:
                 aliases[name] = line.strip().removeprefix(":")
         return aliases
+
+    def _managed_by(self, value: Any, at: _SettingPath) -> dict[str, str]:
+        tools = {}
+        for pattern, name in _table(value, "[managed_by]").items():
+            if name == "never":  # as for an alias
+                self._unknown((*at, pattern), name, {})
+            elif isinstance(name, str) and name.strip() and name.isprintable():
+                tools[pattern] = name.strip()
+            else:
+                self._add_fault((*at, pattern), 'Expected the name of a tool, such as "shop_*" = "Portainer".')
+        return tools
 
     def _columns(self, value: Any, at: _SettingPath) -> dict[str, tuple[str, ...]]:
         from tui.views.tables.custom_columns import with_columns

@@ -100,6 +100,8 @@ def place_columns(
     room = cells - LEFT - RIGHT
     narrow = cells < NARROW
     shown = [column for column in spec.columns if wide or not column.wide or (group and column.group == group)]
+    widths = content.widths if content is not None else {}
+    shown = [column for column in shown if wide or not column.if_filled or widths.get(column.id)]
 
     def size(column: Column[Any]) -> int:
         if narrow and column.narrow is not None:
@@ -124,7 +126,8 @@ def place_columns(
     extras: list[Column[Any]] = []
     if all(column.width for column in shown) and not spec.fixed_columns:
         for extra in reversed(droppable):
-            if extra.width and not extra.wide and extra not in shown and needed() + GAP + size(extra) <= room:
+            is_wanted = not extra.wide and (not extra.if_filled or widths.get(extra.id))
+            if extra.width and is_wanted and extra not in shown and needed() + GAP + size(extra) <= room:
                 shown = [column for column in spec.columns if column in shown or column is extra]
                 extras.insert(0, extra)
     while True:

@@ -13,6 +13,7 @@ from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding.planning import guard_facts, volumes_to_drain, with_unguarded
 from backends.change.maintenance import draining, methods, planning
+from backends.change.maintenance.consequences import read_consequences
 from backends.change.maintenance.draining import DrainState, drafted_move
 from backends.change.maintenance.handling import Handling, Method
 from backends.change.maintenance.node_mark import require_none_out
@@ -24,9 +25,11 @@ from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import drain, emptied
 from backends.change.predict.inspector import Inspector
+from backends.change.predict.request_paths import route_warnings
 from backends.change.run.procedure import ProcedureVerb, Remaining
-from backends.change.service.pinning import names_node
+from backends.change.service.pinning import constraint_for
 from backends.change.steps import ApiCall, Compiled
+from backends.change.transfer.move import consent
 from backends.change.transfer.move.plan import MOVE
 from backends.change.transfer.move.state import MoveState
 from backends.model import Kind, Node, Service, Snapshot
@@ -62,13 +65,18 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     _require_ready(node)
 
     signs = await read_signs({node.id}, choices, inspector, cluster)
-    chosen = planning.methods_of(choices)
+    consequences = await read_consequences({node.id}, inspector)
+    chosen = consequences.with_waiting(planning.methods_of(choices), snapshot)
     tentative = methods.handlings(node, snapshot, chosen, signs)
     tentative_rows = {handling.service.id: planning.checked_row(handling, choices) for handling in tentative}
     moves = await _draft_moves(node, tentative, choices, snapshot, inspector, cluster, env)
+    if not request.options.flag(consent.FLAG):
+        _require_consent(moves.destinations, snapshot)
     # A move uses up room, and takes along the services that share its data, so the others are decided again.
     moving = dict.fromkeys(moves.destinations, Method.MOVE)
     handlings = methods.handlings(node, snapshot, chosen | moving, signs, moves.room)
+    stoppage = consequences.stoppage(node.id, handlings, restarts=False, reboots=False)
+    handlings = consequences.applied(handlings, stoppage, inspector.snapshot)
     rows = _rows(handlings, tentative_rows, moves, choices)
 
     calls = [*moves.steps, *await planning.emptying_steps(request, node, handlings, inspector)]
@@ -87,8 +95,13 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
         rows=rows,
         ready=planning.ready_nodes(snapshot),
     ).allowing(handlings)
-    warnings = (*moves.warnings, *await emptying_warnings(handlings, inspector))
-    compiled = Compiled(request, tuple(calls), warnings, procedure=state)
+    warnings = (
+        *moves.warnings,
+        *route_warnings(consequences.surroundings.routing, [stoppage], inspector.snapshot),
+        *consequences.image_warnings(handlings),
+        *await emptying_warnings(handlings, inspector),
+    )
+    compiled = Compiled(request, tuple(calls), warnings, procedure=state, surroundings=consequences.surroundings)
     waiting = [task for handling in handlings if handling.waits_with_data for task in handling.moved.tasks]
     return await with_unguarded(compiled, volumes_to_drain(waiting, [node.id], snapshot), inspector)
 
@@ -97,6 +110,12 @@ def _require_ready(node: Node) -> None:
     if node.state != "ready":
         command = command_line("docker node update --availability drain", node.name)
         raise refuse(f"{node.name} is {node.state}, so Swarm has already replaced its tasks", "NODE", f"use {command}")
+
+
+def _require_consent(destinations: Mapping[str, str], snapshot: Snapshot) -> None:
+    for service_id, node_id in destinations.items():
+        node = snapshot.nodes[node_id]
+        consent.require_consent([snapshot.services[service_id]], node, constraint_for(node, snapshot), snapshot)
 
 
 async def _draft_moves(
@@ -142,7 +161,8 @@ def _destination(service: Service, node: Node, name: str, room: Snapshot) -> str
     if name:
         node_ids = [node_named(room, name, "service")]
     else:
-        unpinned = changed(service, constraints=tuple(text for text in service.constraints if not names_node(text)))
+        kept = [text for text in service.constraints if not consent.is_replaced_by_pin(text, service, room)]
+        unpinned = changed(service, constraints=tuple(kept))
         node_ids, _ = with_new_tasks(unpinned, 1, room)
     if not node_ids or node_ids[0] == node.id:
         raise refuse(f"No other node can run {service.name}", "service", f"use --service {service.name}=wait")
@@ -188,7 +208,7 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
         main = [f"Drains {state.name}; no service gets an extra replica."]
     if moved := [snapshot.services[id].name for id in state.moves]:
         main.append(f"First moves {listing(moved)}: the data is copied, and the service pinned to its new node.")
-    plain_drain = drain([snapshot.nodes[state.node]], snapshot)
+    plain_drain = drain([snapshot.nodes[state.node]], snapshot, compiled)
     facts = list(plain_drain.facts(with_addresses=False))
     staying = (task for task in snapshot.tasks.values() if task.service_id not in state.moves)
     facts += guard_facts(volumes_to_drain(staying, [state.node], snapshot), "dnet-tui activate")

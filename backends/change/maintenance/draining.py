@@ -13,6 +13,7 @@ from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.run.executor import Step, UndoOrder
 from backends.change.run.procedure import ProcedureRun, ProcedureSteps
 from backends.change.steps import Compiled
+from backends.change.transfer.move import consent
 from backends.change.transfer.move.plan import MOVE
 from backends.change.transfer.move.state import MoveState
 from backends.change.transfer.requests import Move
@@ -39,8 +40,10 @@ class DrainState(steps.EmptyingState):
 async def drafted_move(
     service_id: str, node_id: str, inspector: Inspector, cluster: Cluster, env: CommandEnvironment
 ) -> Compiled:
+    """The drain's own plan asks for the consent that a managed service needs."""
+    request = Move(name=service_id, destination=node_id).with_flag(consent.FLAG)
     try:
-        return await MOVE.draft(Move(name=service_id, destination=node_id), inspector, cluster, env)
+        return await MOVE.draft(request, inspector, cluster, env)
     except BadCommand as refused:  # its hints name flags that a drain does not have
         names = inspector.snapshot.services[service_id].name, inspector.snapshot.node_name(node_id)
         hint = f"let it wait, or see {command_line('dnet-tui move --plan', *names)}"

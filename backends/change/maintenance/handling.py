@@ -8,8 +8,10 @@ from enum import StrEnum
 
 from backends.change.maintenance.extra_replicas import SurgeDefault
 from backends.change.maintenance.obstacles import AnyObstacle
+from backends.change.missing_images import MissingImage
 from backends.change.overrides.applying import confined
 from backends.change.predict.drain import DisplacedTasks
+from backends.change.predict.request_paths import Interruption
 from backends.model import Mode, Service
 from backends.model.spec import Spec
 
@@ -51,6 +53,9 @@ class Handling:
     """Names of the services that stay down, and that it probably needs."""
     stops_slowly: bool = False
     """True if Swarm might start a replacement beside the old task. With ``confines``, that is held back."""
+    missing_image: MissingImage | None = None
+    """Like ``interruption``, known only to the plan."""
+    interruption: Interruption | None = None
 
     @property
     def service(self) -> Service:

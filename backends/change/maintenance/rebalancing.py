@@ -20,6 +20,7 @@ from backends.change.maintenance.obstacles import AnyObstacle, Obstacle
 from backends.change.maintenance.plan_warnings import missing_health_checks
 from backends.change.maintenance.requests import Rebalance
 from backends.change.maintenance.wording import obstacle_text
+from backends.change.missing_images import image_warnings, missing_images
 from backends.change.names import find_service
 from backends.change.overrides.one_writer import has_several_replicas, uses_slot
 from backends.change.plan_summary import PlanSummary, ServiceRow
@@ -135,7 +136,8 @@ async def draft(request: Rebalance, inspector: Inspector, cluster: Cluster, env:
         rows=tuple(_row(shift) for shift in shifts),
     )
     warnings = await missing_health_checks([(shift.service, shift.leaving[0].node_id) for shift in moving], inspector)
-    return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
+    missing = await missing_images((shift.service for shift in moving), inspector)
+    return Compiled(request, tuple(calls), (*image_warnings(missing), *warnings), procedure=state)
 
 
 def _left_uneven(shifts: Iterable[_Shift]) -> Iterator[str]:

@@ -8,6 +8,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section
 from backends.change.deploy.requests import StackStart
 from backends.change.request import MultiTargetRequest, Request, SingleTargetRequest
+from backends.change.transfer.requests import Move
 
 _WAIT = replace(StackStart.flags["wait-timeout"], help="How long each step may take; 0 is unlimited")
 _DATA = Flag("local-data", types.STRING, "What services with local data do", Section.BASIC, choices=("wait", "move"))
@@ -24,7 +25,7 @@ _SERVICE = Flag(
 class NodeDrain(SingleTargetRequest):
     syntax = "dnet-tui drain NODE"
     noun = "node"
-    flags = FlagTable((_DATA, _SERVICE, _WAIT))
+    flags = FlagTable((_DATA, _SERVICE, Move.flags["allow-managed"], _WAIT))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

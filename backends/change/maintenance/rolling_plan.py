@@ -12,7 +12,8 @@ from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.guarding.planning import guard_facts, volumes_to_drain
-from backends.change.maintenance import methods, planning, rolling, standalone
+from backends.change.maintenance import methods, planning, rolling
+from backends.change.maintenance.consequences import container_rows, container_warnings, read_consequences
 from backends.change.maintenance.handling import Handling, Method
 from backends.change.maintenance.node_mark import require_none_out
 from backends.change.maintenance.overlays import check_overlays
@@ -21,15 +22,18 @@ from backends.change.maintenance.rebooting import runs_on
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.requests import Maintain
 from backends.change.maintenance.rolling_state import MaintainState, NodeStep, QueuedNode, Reboot
+from backends.change.maintenance.rows import no_downtime_note
 from backends.change.maintenance.wording import with_surge_reason
 from backends.change.names import node_named
 from backends.change.plan_summary import PlanRefusal, PlanSummary, ServiceRow
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.quorum import is_manager, votes
+from backends.change.predict.request_paths import route_warnings
 from backends.change.run.procedure import ProcedureVerb, Remaining
 from backends.change.run.reaching import RootNeeded, reach
 from backends.change.steps import ApiCall, Compiled, segment
 from backends.model import Kind, Node, Service, Snapshot
+from backends.model.surroundings import Surroundings
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.host import Host, HostStatus
 from backends.nodes.probe.probes import PrivilegeMethod
@@ -87,7 +91,14 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     _require_secret_survives(work, node_ids, own_node, snapshot)
 
     signs = await read_signs(node_ids, choices, inspector, cluster)
-    by_node = {node.id: methods.handlings(node, snapshot, choices, signs) for node in nodes}
+    consequences = await read_consequences(node_ids, inspector)
+    chosen = consequences.with_waiting(choices, snapshot)
+    by_node, stoppages = {}, []
+    for node in nodes:
+        on_node = methods.handlings(node, snapshot, chosen, signs)
+        stoppage = consequences.stoppage(node.id, on_node, restarts=work.may_restart_engine, reboots=work.may_reboot)
+        by_node[node.id] = consequences.applied(on_node, stoppage, inspector.snapshot)
+        stoppages.append(stoppage)
     handlings = [handling for on_node in by_node.values() for handling in on_node]
     faults = await _overlay_faults(cluster, snapshot, node_ids)
     state = MaintainState(
@@ -99,7 +110,7 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         has_secret=work.has_secret,
         reboot=work.reboot,
         uses_helpers=any(target.uses_helper for target in targets),
-        choices=choices,
+        choices=chosen,
         signs=signs,
         may_stop=tuple(handling.service.id for handling in handlings if _may_gather(handling, node_ids)),
         failing=planning.failing_services(snapshot),
@@ -113,11 +124,13 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     calls = await planning.with_lost_rollbacks(calls, _may_be_written(handlings, node_ids), inspector)
     warnings = (
         *_node_warnings(state, snapshot, own_node),
-        *await _standalone_warnings(state, cluster),
+        *route_warnings(consequences.surroundings.routing, stoppages, inspector.snapshot),
+        *_standalone_warnings(work, consequences.surroundings),
+        *consequences.image_warnings(handlings),
         *await emptying_warnings(handlings, inspector),
         *_fault_warnings([*faults.values()]),
     )
-    return Compiled(request, tuple(calls), warnings, procedure=state)
+    return Compiled(request, tuple(calls), warnings, procedure=state, surroundings=consequences.surroundings)
 
 
 def _reboot_of(request: Maintain) -> Reboot:
@@ -285,7 +298,7 @@ def _service_row(handlings: Sequence[Handling], choices: Mapping[str, str], node
 def _with_auto_choice(row: ServiceRow, handling: Handling) -> ServiceRow:
     """Offers to decide on a surge at each node's turn. That is the current choice if none is needed yet."""
     if handling.method is Method.DRAIN and handling.surges_if_needed:
-        note = row.note if handling.needs else with_surge_reason("no downtime", handling)
+        note = row.note if handling.needs else no_downtime_note(handling)
         return replace(row, after="extra if needed", note=note, choices=(planning.AUTO, *row.choices))
     return replace(row, choices=(*row.choices, planning.AUTO))
 
@@ -340,17 +353,9 @@ def _node_warnings(state: MaintainState, snapshot: Snapshot, own_node: str) -> I
         yield f"Already down, and left out: {listing(down)}."
 
 
-async def _standalone_warnings(state: MaintainState, cluster: Cluster) -> list[str]:
-    containers = []
-    for node_id in state.restarts:
-        containers += await standalone.running(await cluster.engine_at(node_id))
-    cause = "A restart of Docker" if state.reboot is Reboot.NEVER else "A reboot"
-    warnings = []
-    if names := sorted({each.name for each in containers if each.has_policy}):
-        warnings.append(f"{cause} stops the standalone {listing(names, 8)}, at most until the node is active again.")
-    if names := sorted({each.name for each in containers if not each.has_policy}):
-        warnings.append(f"{cause} stops the standalone {listing(names, 8)} for good: there is no restart policy.")
-    return warnings
+def _standalone_warnings(work: _NodeWork, surroundings: Surroundings) -> Iterator[str]:
+    if work.may_restart_engine:
+        yield from container_warnings(surroundings, "A reboot" if work.may_reboot else "A restart of Docker")
 
 
 def _fault_warnings(faults: Sequence[str]) -> Iterator[str]:
@@ -367,12 +372,13 @@ def summary(request: Maintain, snapshot: Snapshot, compiled: Compiled | None) ->
     state = compiled.state(MaintainState)
     if state is None:
         return PlanSummary(title, ("No node requires a reboot; nothing changes.",), action="Maintain")
+    stopping = compiled.surroundings if compiled.surroundings and state.restarts else Surroundings()
     return PlanSummary(
         title,
         (f"{plural(len(state.queue), 'node')}, one at a time: {listing([*_activities(state)], 5)}.",),
         _quorum_refusal(state, snapshot),
         action="Maintain",
-        rows=state.rows,
+        rows=(*state.rows, *container_rows(stopping, is_certain=state.reboot is Reboot.ALWAYS)),
         facts=tuple(_facts(state, snapshot)),
         script_flags=("--allow-helper",) if state.uses_helpers else (),
     )

@@ -21,12 +21,15 @@ def row_of(handling: Handling) -> ServiceRow:
     starts_elsewhere = handling.is_replaced and handling.restarts
     if handling.needs and starts_elsewhere and not handling.loses:
         note = with_surge_reason(f"down if it needs {listing(handling.needs, 2)}", handling)
+    risk = _risk(handling)
+    if risk is RiskLevel.NONE and handling.interruption is not None and handling.interruption.is_outage:
+        note, risk = handling.interruption.note, RiskLevel.STOPS
     return ServiceRow(
         name=handling.service.name,
         now=f"{len(handling.moved.tasks)} of {len(handling.homes)} here",
         after=after,
         note=note,
-        risk=_risk(handling),
+        risk=risk,
         choices=(handling.method, *_alternatives(handling)),
     )
 
@@ -61,7 +64,7 @@ def _text(handling: Handling) -> _RowText:
     match handling.method:
         case Method.SURGE:
             after = "extra replica" if handling.extra == 1 else f"{handling.extra} extra replicas"
-            return _RowText(after, with_surge_reason("no downtime", handling))
+            return _RowText(after, no_downtime_note(handling))
         case Method.WAIT:
             return _RowText("waits for node", _waiting_note(handling))
         case Method.MOVE:
@@ -70,9 +73,16 @@ def _text(handling: Handling) -> _RowText:
             return _plain_drain_text(handling)
 
 
+def no_downtime_note(handling: Handling) -> str:
+    """For a service that keeps a running task throughout."""
+    return with_surge_reason(handling.interruption.note if handling.interruption else "no downtime", handling)
+
+
 def _waiting_note(handling: Handling) -> str:
     if handling.has_data:
         return f"local data; {_meanwhile(handling)}"
+    if handling.missing_image is not None and handling.missing_image.binds_to_one_node:
+        return f"image only here; {_meanwhile(handling)}"
     if handling.room and not handling.restarts:
         return with_surge_reason(_meanwhile(handling), handling)
     return _meanwhile(handling)
@@ -81,6 +91,8 @@ def _waiting_note(handling: Handling) -> str:
 def _plain_drain_text(handling: Handling) -> _RowText:
     if not handling.restarts:
         return _RowText("stops for good", "Swarm does not restart it")
+    if handling.missing_image is not None and handling.missing_image.binds_to_one_node:
+        return _RowText("cannot move", f"{_meanwhile(handling)}: its image is only here")
     if handling.has_data and handling.room:
         return _RowText("moves", "data stays behind")
     if handling.no_room:
@@ -101,5 +113,5 @@ def _staying_up(handling: Handling) -> str:
 
 
 def _downtime(handling: Handling) -> str:
-    is_known = handling.moved.start_time is not None and not handling.moved.failing
+    is_known = handling.moved.start_time is not None and not (handling.moved.failing or handling.missing_image)
     return f"down {handling.moved.downtime}" if is_known else "down until it starts"

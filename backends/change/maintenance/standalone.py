@@ -10,15 +10,13 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from backends.change.predict.surroundings import is_standalone
 from backends.change.steps import inspect, segment
 from backends.model import Container, Kind
 from backends.model.api import Engine
-from backends.model.relay import HELPER
 from backends.model.spec import nested
 from backends.util.errors import ApiError
 
-#: The names of dnet-tui's own containers start with this.
-_OWN = "dnet-tui-"
 #: Seconds. The engine waits up to 30 for the manager to attach a container.
 _START_TIMEOUT = 45.0
 
@@ -40,12 +38,7 @@ class Standalone:
 async def running(engine: Engine) -> list[Standalone]:
     """Raises ``BackendError``."""
     containers = [each for each in await engine.list(Kind.CONTAINER) if isinstance(each, Container)]
-    standalone = [container for container in containers if container.state == "running" and not container.service_id]
-    return await named(engine, sorted(container.name for container in standalone if not _is_ours(container)))
-
-
-def _is_ours(container: Container) -> bool:
-    return HELPER in container.labels or container.name.startswith(_OWN)
+    return await named(engine, sorted(container.name for container in containers if is_standalone(container)))
 
 
 async def named(engine: Engine, names: Iterable[str]) -> list[Standalone]:

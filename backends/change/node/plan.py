@@ -87,7 +87,7 @@ def _availability(
             f"The constraint that makes {waiting} wait stays; {command_line('dnet-tui activate', name)} removes it."
         )
         return PlanSummary(f"Activate {name}", (message,), action="Activate", cautions=(caution,) * bool(waiting))
-    effects = drain(nodes, snapshot, compiled.effects if compiled else ())
+    effects = drain(nodes, snapshot, compiled)
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
     facts = (("quorum", f"unchanged: {name} stays {kind}; {votes(snapshot)}"), *effects.facts())
     return PlanSummary(
@@ -129,7 +129,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
     lines = [f"Removes {names} from the swarm; it needs a join token to rejoin."]
     lines += [f"{node.name} is {node.state}." for node in nodes]
     ready = [node for node in nodes if node.state == "ready"]
-    effects = drain(ready, snapshot, compiled.effects if compiled else (), leave=True)
+    effects = drain(ready, snapshot, compiled, leave=True)
     managers = [node for node in nodes if is_manager(node)]
     change = demoting(managers, snapshot) if managers else None
     if effects.moved:
@@ -143,7 +143,8 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
         refusal=refusal,
         quorum=change,
         drain=effects if effects.moved else None,
-        cautions=tuple(effects.warnings()) if effects.moved else (),
+        cautions=tuple(effects.warnings()) if effects.moved else effects.lost_routes,
+        facts=tuple(effects.standalone_facts()),
         asides=(*effects.asides, change.message) if change else effects.asides,
         action="Remove",
     )

@@ -9,6 +9,8 @@ from backends.change.guarding.planning import with_drained_guards
 from backends.change.node import check, compile, plan
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
 from backends.change.plan_summary import UNDO_REJOIN
+from backends.change.predict.inspector import Inspector
+from backends.change.predict.surroundings import with_surroundings
 from backends.change.request import Request
 from backends.change.steps import Compiled, removes
 from backends.change.verb import Verb
@@ -34,6 +36,12 @@ def _is_drain(request: NodeUpdate) -> bool:
     return request.options.text("availability").lower() == "drain"
 
 
+async def _before_update(compiled: Compiled, inspector: Inspector) -> Compiled:
+    compiled = await with_drained_guards(compiled, inspector)
+    drains = isinstance(compiled.request, NodeUpdate) and _is_drain(compiled.request)
+    return await with_surroundings(compiled, inspector) if drains else compiled
+
+
 def _pause(request: NodeUpdate) -> tuple[str, Request] | None:
     options = OptionSet.of(NodeUpdate.flags, {"availability": ["pause"]})
     return ("pause", NodeUpdate(name=request.name, options=options)) if _is_drain(request) else None
@@ -46,7 +54,7 @@ VERBS = (
         plan.update,
         _NODE,
         check=check.update,
-        preflight=with_drained_guards,
+        preflight=_before_update,
         undo=plan.undo_update,
         needs=_TASKS,
         is_watched=lambda request: "role" in request.options or _is_drain(request),
@@ -84,6 +92,7 @@ VERBS = (
         plan.remove,
         _NODE,
         check=check.remove,
+        preflight=with_surroundings,
         undo=lambda *_: UNDO_REJOIN,
         needs=_TASKS,
         done="removed",

@@ -21,6 +21,8 @@ from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import stores_at_risk
 from backends.state.data.writers import written_sharing
+from backends.state.deploy_tools import managed_by
+from backends.state.overwriting import lead_in
 from backends.util.wording import listing
 
 #: The labels that belong to a procedure's placement, and so are written again with it.
@@ -181,7 +183,12 @@ def deploy_warnings(homes: Iterable[tuple[Spec, Collection[str]]], snapshot: Sna
     """
     by_line: dict[str, set[str]] = {}
     for spec, node_ids in homes:
-        if nested(spec, "Labels", STACK_LABEL) and can_leave_data(checked_service(unpinned(spec)).service, snapshot):
+        service = checked_service(unpinned(spec)).service
+        if not can_leave_data(service, snapshot):
+            continue
+        if managed := managed_by(service, snapshot):
+            yield f"{lead_in(managed, [service.name])} could start it without the data. Do not deploy it meanwhile."
+        elif nested(spec, "Labels", STACK_LABEL):
             nodes = [snapshot.nodes[id] for id in set(node_ids) if id in snapshot.nodes]
             line = compose_line(constraint_for(nodes[0], snapshot)) if len(nodes) == 1 else ""
             by_line.setdefault(line, set()).add(spec["Name"])

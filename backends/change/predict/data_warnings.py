@@ -15,6 +15,7 @@ def data_warnings(
 ) -> Iterator[str]:
     """``stop_first`` is the setting that makes an update stop the old task first."""
     at_risk = {effect.name for effect in (*effects, *told) if effect.action in (Action.ABANDON, Action.SPLIT)}
+    effects = [effect for effect in effects if effect.kind != "image"]  # ``missing_images`` words those
     for action in _ORDER:
         groups: dict[Hashable, list[PredictedEffect]] = {}
         for effect in effects:

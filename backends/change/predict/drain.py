@@ -10,8 +10,17 @@ from operator import attrgetter
 import msgspec
 
 from backends.change.effects import Action, PredictedEffect
+from backends.change.predict.request_paths import Interruption, Stoppage, interruption, route_warnings
+from backends.change.predict.surroundings import (
+    is_standalone,
+    leaving_warnings,
+    on_overlays,
+    reboot_facts,
+)
 from backends.change.predict.tasks import displaced, moves_away, outlasts_drain
+from backends.change.steps import Compiled
 from backends.model import Kind, Node, Service, Snapshot, Task
+from backends.model.surroundings import Surroundings
 from backends.state.data.advice import WITH_PLAN
 from backends.state.data.stores import local_data
 from backends.state.placement import placement, reserved
@@ -63,7 +72,8 @@ class DisplacedTasks:
     out_of_attempts: bool = False
     """True if the task history suggests that Swarm will not replace one of the tasks."""
     rejected: bool = False
-    """True if all other eligible nodes lack the source of a bind mount."""
+    """True if all other eligible nodes lack the source of a bind mount, or the image."""
+    interruption: Interruption | None = None
 
     @property
     def leaves_data(self) -> bool:
@@ -83,7 +93,7 @@ class DisplacedTasks:
         if self.stop_only:
             return "-"
         if self.other_tasks:
-            return "none"
+            return self.interruption.note if self.interruption else "none"
         if self.stranded:
             return "until scheduled"
         if self.failing or self.out_of_attempts:
@@ -135,6 +145,9 @@ class Drain:
     """
     jobs: tuple[DisplacedTasks, ...] = ()
     """The tasks that keep running, and so are not in ``moved``."""
+    lost_routes: tuple[str, ...] = ()
+    """Warnings about the routes that go down, and about the standalone containers that are cut off."""
+    reboot_facts: tuple[tuple[str, str], ...] = ()
 
     @property
     def message(self) -> str:
@@ -184,6 +197,7 @@ class Drain:
 
     def warnings(self) -> Iterator[str]:
         """Yields one sentence for each risk of the drain, such as tasks that would stay pending."""
+        yield from self.lost_routes
         for moved in self.moved:
             if moved.out_of_attempts:
                 yield moved.attempts_warning
@@ -211,10 +225,14 @@ class Drain:
                 yield "memory", "no reservations: memory needs are unknown"
             if with_addresses and not self.full_networks:
                 yield "addresses", "enough free on every network"
-        if self.standalone:
-            yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
+        yield from self.standalone_facts()
         if self.linked:
             yield "relay", f"dnet-tui loses access to {listing(self.linked)}: the task it connects through stops"
+
+    def standalone_facts(self) -> Iterator[tuple[str, str]]:
+        if self.standalone:
+            yield "stays", f"{listing(self.standalone, 8)}: standalone, keeps running"
+        yield from self.reboot_facts
 
     @property
     def leaves_data(self) -> bool:
@@ -225,12 +243,10 @@ def _gib(size: int) -> str:
     return f"{size / _GIB:.1f} GiB" if size else "none"
 
 
-def drain(
-    nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[PredictedEffect] = (), *, leave: bool = False
-) -> Drain:
+def drain(nodes: Sequence[Node], snapshot: Snapshot, compiled: Compiled | None = None, *, leave: bool = False) -> Drain:
     """Predicts which tasks move, stop or stay pending if the given nodes are drained, or ``leave`` the swarm.
 
-    The command's ``effects`` tell which nodes would reject a task.
+    ``compiled`` tells which nodes would reject a task, and what else depends on the nodes.
     """
     index = relations(snapshot)
     ids = {node.id for node in nodes}
@@ -238,13 +254,14 @@ def drain(
     leaving = {s: [task for id in ids for task in displaced(snapshot.services[s], id, snapshot)] for s in services}
     without = emptied(ids, snapshot)
     load = Counter(task.node_id for task in without.tasks.values() if not task.is_over)
+    effects, surroundings = (compiled.effects, compiled.surroundings) if compiled else ((), None)
     rejections = [effect for effect in effects if effect.action is Action.REJECT]
     moved = [
         _displaced_tasks(snapshot.services[id], tasks, ids, index, without, load, rejections)
         for id, tasks in leaving.items()
         if tasks
     ]
-    standalone = [c.name for id in ids for c in index.containers_on(id) if not c.service_id and c.state == "running"]
+    standalone = [c.name for id in ids for c in index.containers_on(id) if is_standalone(c)]
     # Tasks that no other node can run come first, then those that leave data behind.
     moved.sort(key=lambda m: (not m.stranded, not m.leaves_data, bool(m.stop_only), m.service.name))
     jobs = tuple(m for m in moved if not leave and any(outlasts_drain(m.service, node) for node in nodes))
@@ -256,7 +273,34 @@ def drain(
     tasks_listed = Kind.TASK in snapshot.listed
     relay_node_ids = {relay.node_id for relay in snapshot.relays.values()}
     linked, full = tuple(node.name for node in nodes if node.id in relay_node_ids), _full_networks(moving, index)
-    return Drain(tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, full, linked, jobs)
+    result = Drain(
+        tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, full, linked, jobs
+    )
+    return _with_routes(result, surroundings, snapshot, leave=leave) if surroundings else result
+
+
+def _with_routes(result: Drain, surroundings: Surroundings, snapshot: Snapshot, *, leave: bool) -> Drain:
+    node_ids = {node.id for node in result.nodes}
+
+    def runs_elsewhere(service: Service) -> bool:
+        return any(task.is_up and task.node_id not in node_ids for task in relations(snapshot).tasks_of(service.id))
+
+    services = [moved.service for moved in result.moved]
+    down = {service.key for service in services if not runs_elsewhere(service)}
+    if leave:
+        down.update(container.key for container in on_overlays(surroundings, snapshot))
+    stoppage = Stoppage(down=down, leaving={service.key for service in services}, is_node_down=leave)
+    routing = surroundings.routing
+    cut_off = leaving_warnings(surroundings, snapshot) if leave else ()
+    return replace(
+        result,
+        moved=tuple(
+            replace(moved, interruption=interruption(moved.service, routing, stoppage, snapshot))
+            for moved in result.moved
+        ),
+        lost_routes=(*cut_off, *route_warnings(routing, [stoppage], snapshot)),
+        reboot_facts=tuple(reboot_facts(surroundings, snapshot)),
+    )
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:

@@ -18,6 +18,7 @@ from backends.change.steps import Lookup, filters, image_segments, inspect_path,
 from backends.model import Kind, Service, Snapshot
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
+from backends.model.surroundings import Routing
 from backends.model.wire import container as wire_container
 from backends.model.wire import storage as wire_storage
 from backends.model.wire import task as wire_task
@@ -33,6 +34,7 @@ OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
 """A function that fetches the tasks of all services that a docker command may affect indirectly, and returns the
 cluster state with those tasks added. Raises ``BackendError``.
 """
+RoutingReader = Callable[[Snapshot], Awaitable[Routing]]
 #: Seconds that another node has to connect, and then to answer. If either expires, that node's volumes are inferred
 #: from the service spec and the image.
 NODE_TIMEOUT = 5.0
@@ -61,7 +63,9 @@ class Inspector:
         engine: Lookup,
         engine_of: EngineOf | None = None,
         other_tasks: OtherTasks | None = None,
+        read_routing: RoutingReader | None = None,
     ) -> None:
+        self._read_routing = read_routing
         self.snapshot, self.engine, self._engine_of, self._other_tasks = snapshot, engine, engine_of, other_tasks
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
@@ -83,6 +87,10 @@ class Inspector:
         """
         if self._other_tasks is not None:
             self.snapshot = await self._other_tasks(self.snapshot)
+
+    async def routing(self) -> Routing:
+        """Returns the routes of the proxies in ``self.snapshot``."""
+        return await self._read_routing(self.snapshot) if self._read_routing is not None else Routing()
 
     async def read_data(self, services: Collection[Service]) -> None:
         """Like ``read_stores``, for the stores of ``services`` on all nodes."""

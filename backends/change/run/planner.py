@@ -306,6 +306,7 @@ class Planner:
                 env=env,
                 engine_of=partial(engine_in_time, self.cluster),
                 other_tasks=self._with_other_tasks,
+                read_routing=self.cluster.read_routing,
                 preflight=preflight,
                 alongside=alongside,
             )
@@ -334,7 +335,8 @@ class Planner:
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        return Inspector(snapshot, self.engine, partial(engine_in_time, self.cluster), self._with_other_tasks)
+        engine_of = partial(engine_in_time, self.cluster)
+        return Inspector(snapshot, self.engine, engine_of, self._with_other_tasks, self.cluster.read_routing)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
         compiled = planned.compiled

@@ -28,6 +28,7 @@ from backends.model.wire import rfc3339
 from backends.state.data.advice import advised_update
 from backends.state.placement import placement
 from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from backends.util.wording import listing, short_image
 
 _CONTAINERS = "/containers/json"
@@ -284,7 +285,7 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool)
         message += " under its tag. The update removes the digest"
         fix = _keep_digest(use, compiled)
     elif lacking and not is_nowhere and "@" not in use.image:
-        fix = f"load the image there, or {fix}"
+        fix = f"{fix}, or first copy the image there: {command_line('dnet-tui copy-image', use.image, *lacking)}"
     if use.stops_first:
         harm = "go down" if len(use.running) == 1 else "lose replicas"
         message = f"the service {'will' if is_nowhere else 'may'} {harm} unless a pull succeeds, because {message}"

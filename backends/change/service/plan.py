@@ -35,6 +35,7 @@ from backends.change.service.requests import (
 from backends.change.steps import Compiled
 from backends.model import Mode, RolloutConfig, Service, Snapshot
 from backends.model.spec import as_object, image_of, replicas
+from backends.state.deploy_tools import managed_by
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.util.wording import image_change, listing, plural, short_image
@@ -106,7 +107,8 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
     if (count := replicas(target.after)) is not None and count != replicas(target.before):
         lines.append(_scaled(request.name, replicas(target.before), count, rolls_out))
     facts = _failure_facts(checked_service(as_object(target.after)).service.update_config) if rolls_out else ()
-    if service is not None and service.stack and request.options.items and not only_restarts:
+    is_from_own_file = service is not None and service.stack and managed_by(service, snapshot) is None
+    if service is not None and is_from_own_file and request.options.items and not only_restarts:
         is_rotation = set(request.options) in ({"secret-rm", "secret-add"}, {"config-rm", "config-add"})
         deploy = "docker stack deploy" if is_rotation else "the next deploy"
         facts += (("stack", f"{deploy} of {service.stack} can revert this: edit its Compose file too"),)

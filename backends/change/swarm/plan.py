@@ -28,11 +28,11 @@ from backends.util.wording import listing, plural
 def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     node = snapshot.nodes.get(snapshot.node_id)
     lines = ["Tasks on this node stop; its overlay networks are removed."]
-    effects = drain([node], snapshot, leave=True) if node is not None else None
-    moved = effects if effects is not None and effects.moved else None
+    effects = drain([node] if node else [], snapshot, compiled, leave=True)
+    moved = effects if effects.moved else None
     if moved is not None:
         lines.append(moved.message if compiled else moved.forecast)
-    cautions, asides = (tuple(moved.warnings()), moved.asides) if moved is not None else ((), ())
+    cautions, asides = (tuple(moved.warnings()), moved.asides) if moved is not None else (effects.lost_routes, ())
     if not snapshot.is_manager or node is None:
         return PlanSummary("Leave the swarm", tuple(lines), drain=moved, cautions=cautions, asides=asides)
     change = leaving([node], snapshot)

@@ -8,6 +8,7 @@ from typing import Any
 
 from backends.change.cli.flags import Source
 from backends.change.plan_summary import UNDO_REJOIN, PlanSummary, Undo
+from backends.change.predict.surroundings import with_surroundings
 from backends.change.request import Request
 from backends.change.steps import Compiled
 from backends.change.swarm import check, compile, output, plan
@@ -60,6 +61,7 @@ VERBS = (
         compile.leave,
         plan.leave,
         check=check.leave,
+        preflight=with_surroundings,
         undo=lambda *_: UNDO_REJOIN,
         needs=frozenset({Kind.TASK}),
         **_OWN,

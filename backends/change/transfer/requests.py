@@ -30,6 +30,7 @@ class Move(SingleTargetRequest):
                 "from", types.STRING, "Node whose copy to move, if several have one", Section.BASIC, source=Source.NODE
             ),
             Flag("replace", types.BOOL, "Delete the copy that NODE already has", Section.BASIC),
+            Flag("allow-managed", types.BOOL, "Move a service although its deploy tool could undo that", Section.BASIC),
             Flag("skip-checks", types.BOOL, "Do not check free space, placement and images", Section.SENDING),
             _WAIT,
         )

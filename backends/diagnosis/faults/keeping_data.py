@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.faults.lasting import overwrite_notes
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep
 from backends.model import Node, Service, Snapshot
 from backends.model.base import PINNED_LABEL
@@ -51,7 +52,10 @@ def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:
 
 
 def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
-    """Adds a pin to a fix, and says so. If a task could still miss its data, only a warning remains."""
+    """Adds a pin to a fix, and says so. If a task could still miss its data, only a warning remains.
+
+    Also says if a deploy tool will undo the fix.
+    """
     if fix.keeps_data:
         return fix
     steps, notes, conditions = [], list[str](), [fix.condition] if fix.condition else []
@@ -66,9 +70,11 @@ def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
         steps.append(replace(step, command=line))
     if FixEffect.STOP_ENGINE in fix.effects:
         notes.append(_restart_note(fix.node, snapshot))
-    amended, new = replace(fix, steps=tuple(steps), keeps_data=True), [note for note in notes if note]
+    amended = replace(fix, steps=tuple(steps), keeps_data=True)
+    overwrites = overwrite_notes(amended, snapshot)
     if conditions:
-        return amended.only_after(*conditions)
+        return amended.only_after(*conditions, *overwrites)
+    new = [note for note in (*notes, *overwrites) if note]
     return amended.warned(" ".join((fix.warning, *new)).strip()) if new else fix
 
 
@@ -77,7 +83,8 @@ def _restart(step: FixStep, snapshot: Snapshot) -> Restart | None:
         return None
     from backends.diagnosis.faults.restarts import restart_of  # start-up loads no change module
 
-    return restart_of(step.command, snapshot)
+    restart = restart_of(step.command, snapshot)
+    return restart if restart is not None and restart.service.mounts else None
 
 
 def _homes(service: Service, snapshot: Snapshot) -> list[Node]:

@@ -11,6 +11,7 @@ from backends.change.cli.flag_error import FlagError
 from backends.change.cli.pflags import read_partial_flags
 from backends.change.cli.words import line_words
 from backends.change.line import typed_command
+from backends.change.request import Request
 from backends.change.service.check import checked_service
 from backends.change.service.mounts import parse_mount
 from backends.change.service.pinning import names_node
@@ -24,8 +25,12 @@ class Restart:
     service: Service
     after: Service
     """The service with the mounts that it then has, and the constraints that it is sure to have."""
-    is_update: bool
+    request: type[Request]
     flags: Mapping[str, Sequence[str]]
+
+    @property
+    def is_update(self) -> bool:
+        return self.request is ServiceUpdate
 
     @property
     def chooses_node(self) -> bool:
@@ -33,16 +38,16 @@ class Restart:
 
 
 def restart_of(line: str, snapshot: Snapshot) -> Restart | None:
-    """``None`` unless the command's last word names a service with mounts."""
+    """``None`` unless the command's last word names a service."""
     words = line_words(line)
     if isinstance(words, FlagError) or not (command := typed_command(words)):
         return None
     verb, name = command[0], words[-1].text.partition("=")[0]
-    if (service := next((one for one in snapshot.services.values() if one.name == name and one.mounts), None)) is None:
+    if (service := next((one for one in snapshot.services.values() if one.name == name), None)) is None:
         return None
     flags = read_partial_flags(command[1], verb.table, interspersed=True).values  # skips a placeholder such as PORT
     after = rolled_back(service) if verb.request is ServiceRollback else _updated(service, flags)
-    return Restart(service, after, verb.request is ServiceUpdate, flags)
+    return Restart(service, after, verb.request, flags)
 
 
 def _updated(service: Service, flags: Mapping[str, Sequence[str]]) -> Service:

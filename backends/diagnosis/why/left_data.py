@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from backends.change.service.pinning import compose_line, constraint_for
 from backends.change.service.returning import accept_commands, return_commands
+from backends.diagnosis.faults.lasting import overwrite_notes
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.diagnosis import Diagnosis, Explanation, joined_advice
@@ -13,11 +14,14 @@ from backends.model import Snapshot
 from backends.model.storage import DISPOSABLE_LABEL, SHARED_LABEL
 from backends.state.data.problems import DataProblem
 from backends.state.data.stores import is_pinned_to
+from backends.state.deploy_tools import managed_by
 from backends.util.wording import duration, listing
 
 
 def diagnose_data(problem: DataProblem, snapshot: Snapshot, now: float) -> Diagnosis:
     service, fix = problem.service, _fix(problem, snapshot)
+    if notes := overwrite_notes(fix, snapshot):
+        fix = fix.warned(" ".join((fix.warning, *notes)))
     cause = ServiceCause.DATA_LEFT_BEHIND if problem.strays else ServiceCause.VOLUME_SPLIT
     advice, evidence = joined_advice(*_advice(problem, fix, snapshot)), tuple(_evidence(problem, snapshot, now))
     is_confirmed = problem.is_certain or not problem.strays
@@ -83,7 +87,7 @@ def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]
         home, here = snapshot.nodes[problem.strays[0].home], snapshot.node_name(problem.strays[0].use.node_id)
         yield f"The fix returns {problem.service.name} to {home.name}, and pins it there."
         yield f"The node label marks that copy as the current one. What was written on {here} stays on that node."
-        if problem.service.stack:
+        if problem.service.stack and managed_by(problem.service, snapshot) is None:
             pin = constraint_for(home, snapshot)
             yield f"docker stack deploy drops the pin, unless the file has {compose_line(pin)}."
     if unknown := [data.name for data in problem.stores if data.sharing == "unknown"]:

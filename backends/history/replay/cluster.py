@@ -27,6 +27,7 @@ from backends.model.api import (
     StreamUse,
 )
 from backends.model.reachability import TraceOutcome
+from backends.model.surroundings import Routing
 from backends.state.known_causes import known_cause
 from backends.state.store import Store
 from backends.state.traffic.connections import ConnectionTable
@@ -226,6 +227,9 @@ class ReplayCluster:
 
     async def explain(self, service_ids: Iterable[str], *, connects: bool = True) -> Mapping[str, KnownCause]:
         return {id: known for id in service_ids if (known := known_cause(self.snapshot, id))}
+
+    async def read_routing(self, snapshot: Snapshot) -> Routing:
+        return Routing()
 
     async def reaches(self, snapshot: Snapshot, source: Key, address: str) -> TraceOutcome:
         return TraceOutcome(message=_NO_RESPONSES)

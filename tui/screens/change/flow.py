@@ -73,6 +73,7 @@ if TYPE_CHECKING:
 _OFFERED_FLAGS = {
     "replace": ("Replace the existing copy?", "plan to replace it"),
     "allow-paths": ("Use the paths that the backup names?", "plan with these paths"),
+    "allow-managed": ("Move a service that another tool manages?", "plan the move"),
     "with-registry-auth": ("Send your registry login?", "plan with the login"),
 }
 
@@ -430,6 +431,10 @@ class ChangeFlow:
                 return ""
             except BackendError as error:
                 return error.with_hint
+            if not isinstance(planned, PlannedChange) and planned[0].flag == "allow-managed":
+                ui.dialog.leave()  # as for the nodes
+                self._start(replace(change, request=request))
+                return ""
             if not isinstance(planned, PlannedChange):
                 return planned[0].message
             batch = planned

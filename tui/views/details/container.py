@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Attachment, Container, ContainerDetail, Snapshot
+from backends.state.deploy_tools import managed_text
 from backends.state.grouping import Memo
 from backends.state.health import container_health
 from backends.state.relations import relations
@@ -150,6 +151,7 @@ def _summary(sheet: Sheet, container: Container, extra: ContainerDetail | None) 
         sheet.fact("belongs to", spaced(owner, labelled("stack", container.stack)))
     elif container.project:
         sheet.fact("belongs to", "compose project ", (container.project, "bold"))
+    sheet.fact("managed by", managed_text(container, snapshot))
     pid = f"pid {extra.pid}" if extra is not None and extra.pid else ""
     sheet.fact("id", spaced(container.id if sheet.full else container.id[:12], (pid, "muted")))
     sheet.fact("created", ago(container.created, ctx.now))

@@ -9,6 +9,7 @@ from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.state.balance import only_node
 from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import advised_rollback
+from backends.state.deploy_tools import managed_text
 from backends.state.evaluation import listed_tasks
 from backends.state.findings import shown_health
 from backends.state.grouping import Memo
@@ -107,6 +108,7 @@ def _summary(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     stack = service.stack or "none"
     endpoint = labelled("endpoint", service.endpoint_mode) if not service.is_job else ""
     sheet.fact("mode", spaced(service.mode.value.replace("-", " "), endpoint, labelled("stack", stack)))
+    sheet.fact("managed by", managed_text(service, sheet.ctx.snapshot))
     created = line(ago(service.created, now) or "unknown")
     changed = labelled("updated", ago(service.updated, now)) if service.updated and service.version else ()
     sheet.fact("created", spaced(created, changed))
@@ -333,6 +335,8 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     unread = listed_tasks(service, ctx.snapshot) is None
     listed = spaced(*slots) if slots else line(("none", "muted"))
     rows += (one_row("replicas", _loading(ctx) if unread else listed, cells=cells), *reason)
+    if tool := managed_text(service, ctx.snapshot):
+        rows.append(one_row("managed", f"by {tool}", cells=cells))
     if stores := data_of(service, ctx.snapshot):
         data = max(stores, key=lambda data: (bool(data.strays), data.at_risk))
         where = "shared" if data.sharing == "shared" else copies_line(data, ctx.snapshot)

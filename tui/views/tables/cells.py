@@ -25,6 +25,7 @@ class ColumnOptions(TypedDict, total=False):
     keep: bool
     drop_order: int
     wide: bool
+    if_filled: bool
     sort_key: str
     descending: bool
     narrow: int

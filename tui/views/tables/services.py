@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Mode, Service, Snapshot
 from backends.state.data import uses
+from backends.state.deploy_tools import managed_text
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.severity import severity
@@ -139,6 +140,7 @@ _FIELDS = {
     "reason error": "Why it is in that state, and the latest task error",
     "why": "The cause as `why` states it; empty if over 20 services have problems",
     "update": "The state of the last rolling update",
+    "managed_by": "The [tool that deploys it](../platforms.md), such as `CapRover` or `probably Dokploy`; or empty",
 }
 
 
@@ -162,11 +164,16 @@ def _record(s: Service, ctx: RenderContext) -> Record:
         ],
         "networks": [n.name for n in relations(ctx.snapshot).networks_of(s)],
         "stack": s.stack,
+        "managed_by": managed_text(s, ctx.snapshot),
         "update": s.update.state if s.update else "",
         "created": stamp(s.created),
         "updated": stamp(s.updated),
         "labels": dict(s.labels),
     }
+
+
+def _managed(s: Service, ctx: RenderContext) -> str:
+    return managed_text(s, ctx.snapshot)
 
 
 _TAG = text_column("image", "TAG", 13, _tag, drop_order=6)
@@ -191,6 +198,7 @@ _COLUMNS: tuple[Column[Service], ...] = (
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
     age_column("updated", "UPDATED", 7, lambda r: r.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", wide=True, sort_key="Z", truncate="m"),
+    text_column("managed", "MANAGED BY", 16, _managed, "muted", drop_order=5, if_filled=True),
     age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
 )
 
@@ -216,6 +224,7 @@ SERVICES: TableSpec[Service] = TableSpec(
         "mode": lambda r, ctx: r.mode.value,
         "image": lambda r, ctx: r.image,
         "stack": lambda r, ctx: r.stack,
+        "managed": _managed,
         "network": _networks,
         "alias": lambda r, ctx: " ".join(alias for network in r.networks for alias in network.aliases),
         "port": lambda r, ctx: " ".join(str(p.published) for p in r.ports),
@@ -228,7 +237,7 @@ SERVICES: TableSpec[Service] = TableSpec(
     fault=_fault,
     record=_record,
     fields=_FIELDS,
-    cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
+    cli_columns="id name mode replicas state updated+ image networks+ ports reason+ managed_by+",
     detail=lambda r, ctx, cells: service_detail(r, ctx, cells),
     detail_rows=4,
     empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),

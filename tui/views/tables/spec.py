@@ -78,6 +78,8 @@ class Column[R](Struct, frozen=True):
     """
     yields: bool = False
     """Whether the column grows only after the other kept columns show their text."""
+    if_filled: bool = False
+    """Whether the column is shown only while some row has text in it, or in wide mode."""
     brief: Column[R] | None = None
     """Replaces the column in a table that is less than 100 characters wide, except in wide mode."""
 

@@ -11,7 +11,10 @@ from backends.change.predict.probes import has_bind_source
 from backends.change.service.registry import LookupFailure, failure_reason, look_up
 from backends.change.steps import Recorder, inspect_path
 from backends.model import Node, Service, Snapshot, Task
+from backends.state.constraints import matching_nodes
+from backends.state.data.advice import WITH_PLAN
 from backends.state.placement import capacity
+from backends.util.quoting import command_line
 from backends.util.wording import listing, short_image
 
 ANYWAY = "or add --skip-checks"
@@ -25,6 +28,7 @@ async def check_destination(
     other_tasks = {id: task for id, task in inspector.snapshot.tasks.items() if task.service_id not in moving_ids}
     destination = replace(inspector.snapshot, nodes={node.id: node}, tasks=other_tasks)
     for index, service in enumerate(services):
+        _check_constraints(service, node)
         _check_room(service, services[:index], node, destination)
         destination = _with_replicas(service, node, destination)  # the next service gets the rest
         await _check_bind_sources(service, node, copied, inspector)
@@ -33,6 +37,15 @@ async def check_destination(
         if not await inspector.read(inspect_path("images", image)):
             warnings.append(await _pull_warning(image, node, inspector))
     return warnings
+
+
+def _check_constraints(service: Service, node: Node) -> None:
+    """Skipping this check would only stop the service, and return it."""
+    for text in service.constraints:
+        if not matching_nodes([node], [text]):
+            command = WITH_PLAN + command_line("docker service update --constraint-rm", text, service.name)
+            message = f"{node.name} cannot run {service.name}: it does not meet the constraint {text}"
+            raise refuse(message, "NODE", f"choose another node, or first run {command}")
 
 
 def _check_room(service: Service, arrived: Sequence[Service], node: Node, destination: Snapshot) -> None:
@@ -70,4 +83,6 @@ async def _pull_warning(image: str, node: Node, inspector: Inspector) -> str:
     if LookupFailure.of(error) is LookupFailure.DENIED and "@" in image:
         return f"{text} with the service's stored login, which cannot be checked. That adds to the downtime."
     reason = failure_reason(image, error, sends_login=False)
-    raise refuse(f"{text}, but {reason}", "NODE", f"pull or load the image there, {ANYWAY}")
+    copy = command_line("dnet-tui copy-image", image, node.name)
+    remedy = "pull the image there" if "@" in image else f"first run {copy}"
+    raise refuse(f"{text}, but {reason}", "NODE", f"{remedy}, {ANYWAY}")

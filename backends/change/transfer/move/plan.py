@@ -21,7 +21,7 @@ from backends.change.service.check import checked_service
 from backends.change.steps import ApiCall, Compiled
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.marking import mark_step
-from backends.change.transfer.move import run
+from backends.change.transfer.move import consent, run
 from backends.change.transfer.move.checks import check_destination
 from backends.change.transfer.move.scope import nodes_of, scope_of
 from backends.change.transfer.move.state import MovedStore, MovePhase, MoveState, OldPlacement, kind_of
@@ -73,6 +73,8 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         raise refuse(f"{service.name} has no local data to move", "SERVICE", f"to place it, run {command}")
     if _is_all_on(node, services, sources, inspector.snapshot):
         return Compiled(request, ())
+    if not request.options.flag(consent.FLAG):
+        consent.require_consent(services, node, pin, inspector.snapshot)
 
     engines = await reach(cluster, (node.id, *sources.values()), service.image)  # the destination needs it anyway
     stores, seconds = await _measured(request, sources, node, engines, inspector.snapshot, cluster)
@@ -85,7 +87,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         nodes=tuple({node.id, *sources.values()}),
         guarded=(node.id, *guarded_nodes(users, inspector.snapshot)),
         users=replace(users, places=tuple({*places, *(replace(place, node=node.id) for place in places)})),
-        placements={spec["Name"]: _old_placement(spec, node) for spec in specs.values()},
+        placements={each.name: _old_placement(each, specs[each.id], node, inspector.snapshot) for each in services},
         depends_on=await read_depends_on(users, inspector),
         stores=stores,
         spare_image=service.image,
@@ -93,6 +95,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         destination_name=node.name,
         pin=pin,
         seconds=seconds + _RESTART,
+        tool_settings=dict(consent.tool_settings(services, node, pin, inspector.snapshot)),
     )
 
     _check_staying_can_return(state, inspector.snapshot)
@@ -232,13 +235,14 @@ def _occupied_target(name: str, source_id: str, node: Node, at_target: Measureme
     return refuse(message, "replace", f"--replace deletes it for the copy from {snapshot.node_name(source_id)}")
 
 
-def _old_placement(spec: Spec, node: Node) -> OldPlacement:
-    dropped = filter(pinning.names_node, pinning.conflicts(spec, node))
+def _old_placement(service: Service, spec: Spec, node: Node, snapshot: Snapshot) -> OldPlacement:
+    dropped = [text for text in pinning.conflicts(spec, node) if consent.is_replaced_by_pin(text, service, snapshot)]
     return OldPlacement(tuple(pinning.constraints_of(spec)), pinning.pin_of(spec), tuple(dropped))
 
 
 def _warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
     movers = [snapshot.services[user.id] for user in state.movers]
+    yield from consent.tool_warnings(movers, snapshot.nodes[state.destination], state.pin, snapshot)
     yield from _stale_source_warnings(state, movers, snapshot)
     yield from _user_warnings(state, snapshot)
     yield from _one_shot_warnings(state, snapshot)
@@ -272,14 +276,16 @@ def _one_shot_warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
 
 
 def _compose_warnings(state: MoveState, movers: Sequence[Service]) -> Iterator[str]:
-    if names := [service.name for service in movers if service.stack]:
+    has_own_file = not state.tool_settings
+    if has_own_file and (names := [service.name for service in movers if service.stack]):
         yield (
             f"A docker stack deploy, meanwhile or later, could start {listing(names, 8)} without the current data. "
             f"This line in the Compose file prevents that: {pinning.compose_line(state.pin)}"
         )
     for name, old in state.placements.items():
         if dropped := [text for text in old.dropped if text != old.pin]:
-            yield f"{name} loses the constraint {listing(dropped)}. Replace it in the Compose file too."
+            advice = " Replace it in the Compose file too." if has_own_file else ""
+            yield f"{name} loses the constraint {listing(dropped)}.{advice}"
 
 
 def summary(request: Move, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -310,7 +316,8 @@ def _facts(state: MoveState, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
         yield "on error", "it can only be finished once the copy is replaced"
     else:
         yield "on error", "returns to the source"
-    yield "Compose", pinning.compose_line(state.pin)
+    if not state.tool_settings:
+        yield "Compose", pinning.compose_line(state.pin)
 
 
 def _not_copied(state: MoveState, snapshot: Snapshot) -> Iterator[str]:

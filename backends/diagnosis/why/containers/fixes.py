@@ -21,6 +21,8 @@ from backends.diagnosis.why.containers.compose_file import file_lines, up_comman
 from backends.diagnosis.why.diagnosis import Diagnosis
 from backends.model import RUNNING, Container, MountSpec, Snapshot
 from backends.model.storage import is_generated
+from backends.state.deploy_tools import Aspect
+from backends.state.overwriting import overwrite_note, tool_advice
 from backends.state.projects import service_of
 from backends.util import quoting
 from backends.util.wording import listing
@@ -46,9 +48,11 @@ def in_own_terms(diagnosis: Diagnosis, case: ContainerCase, snapshot: Snapshot) 
             break
         elif all(change.is_live for change in changes):
             steps += _live_steps(changes, containers[name], case)
+            advice.append(overwrite_note(containers[name], {Aspect.OTHER}, snapshot))
             compose += file_lines(changes, containers[name])
         else:
-            advice.append(_recreating(changes, containers[name]))
+            in_tool = tool_advice(containers[name], Aspect.OTHER, snapshot, "make this change, and deploy again")
+            advice.append(in_tool if in_tool and containers[name].project else _recreating(changes, containers[name]))
             advice += [f"Replace {listing(step.placeholders)} first." * bool(step.placeholders), fix.warning]
             compose += file_lines(changes, containers[name])
     is_local = any(effect.target is not FixTarget.MANAGER for step in steps for effect in step.effects)

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
 from backends.change.cli.image_reference import name_and_tag, registry_of, with_tag
+from backends.change.service.pinning import constraint_for
 from backends.change.service.registry import LookupFailure, failure_reason
+from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.causes import ServiceCause as Cause
-from backends.diagnosis.why.diagnosis import Explanation
+from backends.diagnosis.why.diagnosis import Explanation, joined_advice
 from backends.diagnosis.why.fixes import pin_to
 from backends.diagnosis.why.process import host_disk
 from backends.diagnosis.why.queries import ApiPathQuery, InspectQuery, RegistryAnswer, RegistryQuery
@@ -19,10 +22,12 @@ from backends.diagnosis.why.rules import certain, on_error, other_nodes
 from backends.model import Kind, Node, Snapshot
 from backends.model.spec import nested
 from backends.state.constraints import platform_fits
+from backends.state.deploy_tools import Aspect, managed_by
+from backends.state.overwriting import pin_setting, tool_advice
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.util.errors import BackendError
-from backends.util.quoting import command_line, quote
+from backends.util.quoting import command_line
 from backends.util.wording import listing, short_image, size
 
 _SLOW_PULL = 20.0
@@ -116,10 +121,27 @@ def _elsewhere(case: Case) -> Explanation | None:
     lacking = [case.node, *(one.name for one in others.fitting if one.id in rejected or copies[one.id] == {})]
     holders = listing([one.name for one in nodes], 2)
     message = f"image {name} is on {holders} but not on {listing(sorted(lacking))}, which cannot pull it"
-    targets = sorted((case.node, *(one.name for one in others.fitting)))
-    copy = "; ".join(f"docker save {quote(name)} | ssh {quote(target)} docker load" for target in targets)
-    advice = f"Push it to a registry (a private one needs --with-registry-auth), or run on {nodes[0].name}: {copy}"
-    return certain(Cause.IMAGE_ONLY_LOCAL, message, (), pin_to(case, nodes), advice)
+    advice = "Push it to a registry (a private one needs --with-registry-auth)."
+    if "@" in image:  # a loaded image has no digest
+        return certain(Cause.IMAGE_ONLY_LOCAL, message, (), pin_to(case, nodes), advice)
+    copy = Fix.of(FixEffect.COPY_IMAGE, "dnet-tui copy-image", case.service.name)
+    return certain(Cause.IMAGE_ONLY_LOCAL, message, (), copy, _lasting_remedies(case, nodes, advice))
+
+
+def _lasting_remedies(case: Case, holders: Sequence[Node], push: str) -> str:
+    """A copy lasts only until the next build."""
+    service, snapshot = case.service, case.snapshot
+    lead_in = "Each new build needs another copy."
+    pin = pin_to(case, holders)
+    managed = managed_by(service, snapshot)
+    if managed is None:
+        kept_there = keeping_data(pin, snapshot)
+        return joined_advice(lead_in, push, f"Or keep it on a node with the image: {kept_there}" if kept_there else "")
+    registry = tool_advice(service, Aspect.REGISTRY, snapshot, "set up a registry and deploy again")
+    if not pin or managed.tool.pins_by_id:  # that field exists only for apps with data
+        return f"{lead_in} {registry}"
+    setting = pin_setting(managed, service, constraint_for(holders[0], snapshot), snapshot)
+    return f"{lead_in} {registry} Or keep it on {holders[0].name} ({setting})."
 
 
 def _tags(case: Case, node_id: str) -> set[str]:

@@ -61,7 +61,7 @@ def editing(path: Path) -> Iterator[sqlite3.Connection]:
 def differences(replayed: Snapshot, live: Snapshot) -> list[str]:
     """Returns the fields that differ after redaction. Metrics are sampled, and ``as_of`` is kept only for services."""
     redacted = Redactor()
-    names = {field.name for field in dataclasses.fields(Snapshot)} - {"caches", "load", "as_of"}
+    names = {field.name for field in dataclasses.fields(Snapshot)} - {"caches", "load", "as_of", "declared_tools"}
     return sorted(name for name in names if getattr(replayed, name) != redacted(getattr(live, name)))
 
 
