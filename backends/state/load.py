@@ -8,6 +8,7 @@ import msgspec
 
 from backends.model import RUNNING, Container, Key, Kind, LinkState, Snapshot, Task
 from backends.model.load import ID_LENGTH, Load
+from backends.state.projects import containers_of
 from backends.state.relations import relations
 
 
@@ -51,7 +52,7 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
 
 
 def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, Load]]:
-    """Yields ``(replica, resource usage)`` for each replica of a service or stack, or for a single task.
+    """Yields ``(replica, resource usage)`` for each replica of a service, stack or project, or for a single task.
 
     ``replica`` is a ``Task``, or a ``Container`` if the snapshot lacks that task. Replicas without metrics are skipped.
     """
@@ -74,6 +75,8 @@ def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, L
         containers = index.containers_of(key.id)
     elif key.kind is Kind.STACK:
         containers = index.containers_of_stack(key.id)
+    elif key.kind is Kind.PROJECT:
+        containers = containers_of(snapshot, key)
     for container in containers:
         load = _container_load(snapshot, container.node_id, container.id) if container.id not in seen else None
         if load is not None:

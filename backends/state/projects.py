@@ -1,10 +1,12 @@
-"""Compose projects of a standalone engine, derived from container labels."""
+"""Compose projects, derived from container labels."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from graphlib import CycleError, TopologicalSorter
 from types import MappingProxyType
+
+from msgspec.structs import replace
 
 from backends.model import Container, Key, Kind, Snapshot, Value
 from backends.state.grouping import Memo
@@ -22,10 +24,21 @@ class Project(Value, frozen=True, kw_only=True):
     name: str
     containers: tuple[Container, ...]
     """The project's containers in start order: each comes after the containers that it depends on."""
+    node_id: str = ""
+    """The swarm node that has it. If empty, its key stands for the containers with its name on any node."""
 
     @property
     def key(self) -> Key:
-        return Key(Kind.PROJECT, self.name)
+        return Key(Kind.PROJECT, f"{self.node_id}/{self.name}" if self.node_id else self.name)
+
+    @property
+    def created(self) -> float | None:
+        return min((each.created for each in self.containers if each.created is not None), default=None)
+
+    @property
+    def networks(self) -> tuple[str, ...]:
+        """Names of the networks that its containers are on, sorted."""
+        return tuple(sorted({attachment.network for each in self.containers for attachment in each.networks}))
 
     @property
     def running(self) -> int:
@@ -59,10 +72,20 @@ def is_standalone(snapshot: Snapshot) -> bool:
 
 
 def projects(snapshot: Snapshot) -> Mapping[str, Project]:
-    """Returns the Compose projects of a standalone engine by name; empty in a swarm."""
-    if not is_standalone(snapshot):
-        return MappingProxyType({})
-    return _PROJECTS.get(snapshot, (snapshot.containers,), lambda: by_project(snapshot.containers.values()))
+    """Returns the Compose projects by the IDs of their keys. In a swarm, each node has its own."""
+    group = _by_node if snapshot.in_swarm else by_project
+    return _PROJECTS.get(snapshot, (snapshot.containers, group), lambda: group(snapshot.containers.values()))
+
+
+def group_name(key: Key) -> str:
+    """Returns the name of a stack or project, even if it no longer exists."""
+    return key.id.rpartition("/")[2] if key.kind is Kind.PROJECT else key.id
+
+
+def containers_of(snapshot: Snapshot, key: Key) -> tuple[Container, ...]:
+    """Returns a project's containers. A key without a node gets those of all nodes."""
+    project = projects(snapshot).get(key.id) or by_project(snapshot.containers.values()).get(key.id)
+    return project.containers if project else ()
 
 
 def service_of(container: Container) -> str:
@@ -75,6 +98,15 @@ def by_project(containers: Iterable[Container]) -> Mapping[str, Project]:
         if container.project and container.labels.get(f"{_LABEL}oneoff", "").lower() != "true":
             members.setdefault(container.project, []).append(container)
     return MappingProxyType({name: Project(name=name, containers=_ordered(all)) for name, all in members.items()})
+
+
+def _by_node(containers: Iterable[Container]) -> Mapping[str, Project]:
+    members: dict[str, list[Container]] = {}
+    for container in containers:
+        if container.project and not container.task_id:  # a task inherits the label of an image that Compose built
+            members.setdefault(container.node_id, []).append(container)
+    found = (replace(each, node_id=id) for id, on_node in members.items() for each in by_project(on_node).values())
+    return MappingProxyType({project.key.id: project for project in found})
 
 
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:

@@ -175,7 +175,8 @@ async def test_tasks_omit_repeated_states_and_count_past_failures():
 
 
 async def test_compose_project_in_a_swarm_acts_only_through_its_containers():
-    box = Container(id="c", name="wiki-db-1", state="running", labels={"com.docker.compose.project": "wiki"})
+    labels = {"com.docker.compose.project": "wiki"}
+    box = Container(id="c", name="wiki-db-1", node_id=swarm().node_id, state="running", labels=labels)
     app = make_app(replace(swarm(), containers=by_id(box)), view="containers")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("z", "z")

@@ -37,6 +37,6 @@ def show_command(key: Key, snapshot: Snapshot) -> str:
 
 def _id(key: Key, snapshot: Snapshot) -> str:
     obj = get(snapshot, key)
-    if key.kind in (Kind.VOLUME, Kind.IMAGE):
+    if key.kind in (Kind.VOLUME, Kind.IMAGE, Kind.PROJECT):
         return getattr(obj, "image_id", "") or getattr(obj, "name", "") or key.id.partition("/")[2]
     return key.id

@@ -14,7 +14,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.known_causes import troubled_services
 from backends.state.secrets import service_secrets
 from backends.state.service_health import desired_tasks
-from backends.util.redaction import RedactionCache, redacted
+from backends.util.redaction import RedactionCache, redacted, redacted_text
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
@@ -30,7 +30,6 @@ from tui.views.tables.registry import TABLES
 from tui.views.tables.spec import Record, TableSpec
 
 if TYPE_CHECKING:
-    from backends.change.stack.drift import StackDrift
     from backends.model.access.status import NodeAccessStatus
 
 #: If at most this many tasks are running, all tasks are loaded to assess service health. Otherwise, only the tasks of
@@ -66,58 +65,57 @@ def ordered(table: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> l
 
 
 async def run(connection: ConnectedCluster, args: ListCommand) -> int:
-    cluster, loaded = connection.cluster, await _load(connection.cluster, args)
+    cluster, loaded = connection.cluster, await load_list(connection.cluster, args)
     if loaded.table.kind is Kind.SERVICE and args.json:
         snapshot = loaded.ctx.snapshot
         if 0 < len(ids := troubled_services(snapshot, loaded.ctx.now)) <= _MAX_EXPLAINED:
             loaded.ctx = replace(
                 loaded.ctx, snapshot=replace(snapshot, diagnoses=await cluster.explain(ids, connects=False))
             )
-    return _print(connection, args, loaded)
-
-
-async def run_stacks(connection: ConnectedCluster, args: ListCommand) -> int:
-    loaded = await _load(connection.cluster, args)
-    if loaded.ctx.snapshot.own_configs and (args.json or args.filter):
-        loaded.ctx = replace(loaded.ctx, drift=await _read_drift(connection.cluster, loaded.ctx.snapshot))
-    return _print(connection, args, loaded)
+    return print_list(connection, args, loaded)
 
 
 async def run_volumes(connection: ConnectedCluster, args: ListCommand) -> int:
     from tui.views.details.data import nodes_to_confirm
 
-    cluster, loaded = connection.cluster, await _load(connection.cluster, args)
+    cluster, loaded = connection.cluster, await load_list(connection.cluster, args)
     if nodes := nodes_to_confirm(loaded.ctx.snapshot):
         await cluster.read_storage(nodes, connects=False, limit=args.timeout)
         loaded.ctx = replace(loaded.ctx, snapshot=cluster.snapshot)
-    return _print(connection, args, loaded)
+    return print_list(connection, args, loaded)
 
 
 async def run_routes(connection: ConnectedCluster, args: ListCommand) -> int:
-    from backends.diagnosis.proxy.reading import read_static_files
+    from backends.diagnosis.proxy.gaps import gaps_of
+    from backends.diagnosis.proxy.reading import read_files
+    from backends.diagnosis.proxy.settings import proxies
     from tui.views.tables.network.routes import routes_table
 
-    loaded = await _load(connection.cluster, args)
-    files = await read_static_files(connection.cluster)
-    return _print(connection, args, replace(loaded, table=routes_table(lambda: files)))
+    loaded = await load_list(connection.cluster, args)
+    snapshot = loaded.ctx.snapshot
+    files = await read_files(connection.cluster, snapshot)
+    code = print_list(connection, args, replace(loaded, table=routes_table(lambda: files)))
+    for gap in gaps_of(snapshot, proxies(snapshot, files)):  # a filter may have hidden its row
+        plain.print_message(redacted_text(gap.message))
+    return code
 
 
 @dataclass(slots=True)
-class _LoadedList:
+class LoadedList:
     table: TableSpec[Any]
     filter: Filter
     ctx: RenderContext
     skipped: tuple[plain.SkippedNode, ...]
 
 
-async def _load(cluster: Cluster, args: ListCommand) -> _LoadedList:
+async def load_list(cluster: Cluster, args: ListCommand, *, needs_manager: bool = True) -> LoadedList:
     table, watched = TABLES[args.view or args.name], watched_kinds(args)
     filter = filter_of(args.filter, table)  # report filter errors before sending any request
     loads = table.measures.keys() & CONTAINERS.measures.keys() | {column.id for column in table.columns if column.group}
     if compared := sorted(filter.metrics & loads):
         raise UsageError(f"{args.name} cannot filter by {listing(compared)}; use dnet-tui top for container metrics")
     kind = Kind.SERVICE if table.kind is Kind.STACK else table.kind  # stacks are derived from their services
-    own = frozenset({kind} if kind else ())
+    own = frozenset({kind} if kind and needs_manager else ())
     need = RequiredData(_SWARM | own | (watched - {Kind.ENGINE}), own, everywhere=args.everywhere)
     if filter.metrics:
         # A filter on a count needs the counted objects to be loaded too.
@@ -134,10 +132,10 @@ async def _load(cluster: Cluster, args: ListCommand) -> _LoadedList:
         cluster.watch(Interest(kinds=need.kinds, services=short))
         result = await settle(cluster, replace(need, services=short), args.timeout)
     ctx = RenderContext(result.snapshot, time.time(), access_status=_access_statuses(cluster, result.snapshot))
-    return _LoadedList(table, filter, ctx, result.skipped)
+    return LoadedList(table, filter, ctx, result.skipped)
 
 
-def _print(connection: ConnectedCluster, args: ListCommand, loaded: _LoadedList) -> int:
+def print_list(connection: ConnectedCluster, args: ListCommand, loaded: LoadedList) -> int:
     table, filter, ctx = loaded.table, loaded.filter, loaded.ctx
     every = (isinstance(args, WithPast) and args.all) or _STATES.search(args.filter) is not None
     rows = [
@@ -163,13 +161,6 @@ def _redacted(record: Record, snapshot: Snapshot) -> Record:
     texts = {key.title(): record[key] for key in ("name", "command", "labels", "options", "error") if key in record}
     shown = redacted(texts, secrets, snapshot.caches[RedactionCache])
     return {**record, **{key.lower(): value for key, value in shown.items()}}
-
-
-async def _read_drift(cluster: Cluster, snapshot: Snapshot) -> dict[str, StackDrift]:
-    from backends.change.stack.drift import read_drift
-
-    names = [name for name, stack in snapshot.stacks.items() if stack.own_configs]
-    return {name: await read_drift(cluster.engine, snapshot, name) for name in names}
 
 
 def _access_statuses(cluster: Cluster, snapshot: Snapshot) -> dict[str, NodeAccessStatus]:

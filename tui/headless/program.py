@@ -191,7 +191,9 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
         wide = isinstance(args, WithTable) and args.wide
         style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=wide)
         production = marks.mark == "production"
-        connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image, config)
+        connection = ConnectedCluster(
+            cluster, context, readonly, production, demo, style, config.tools_image, config, options.via_swarm
+        )
         if args.mentions_unfinished:
             stack.callback(_mention_unfinished, connection)
         yield connection

@@ -187,6 +187,8 @@ class ConnectedCluster:
     style: Style = field(default_factory=Style)
     tools_image: str = ""
     settings: Settings = field(default_factory=Settings)
+    via_swarm: bool = False
+    """Whether the command line asks for the relay service."""
 
     @property
     def journal_path(self) -> Path | None:

@@ -7,6 +7,7 @@ from typing import Any
 
 from backends.model import STACK_LABEL, Key, Kind, Snapshot
 from backends.model.container import PROJECT_LABEL
+from backends.state.projects import group_name
 from backends.state.relations import relations
 from backends.util.wording import listing
 from tui.text.ago import plural
@@ -23,7 +24,7 @@ UNSCOPED = frozenset({Kind.NODE, Kind.IMAGE, Kind.SWARM, Kind.ENGINE})
 def stack_of(snapshot: Snapshot, key: Key) -> str:
     """Returns the stack or Compose project that owns an object; empty if none does, or if the object is gone."""
     if key.kind in (Kind.STACK, Kind.PROJECT):
-        return key.id
+        return group_name(key)
     if key.kind in UNSCOPED:
         return ""
     item: Any = getattr(snapshot, f"{key.kind}s").get(key.id)

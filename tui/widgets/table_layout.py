@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import Struct
 
 from backends.model import Key, Kind
+from backends.state.projects import group_name
 from tui.text.ago import plural
 from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, line_width, wrap_line
@@ -239,7 +240,7 @@ class TableLayout:
         block = self._before.get(lost[0]) or self._blocks.get(lost[0])
         at = next((number for number, slot in enumerate(self.slots) if slot.column.id not in ("state", "kind")), 0)
         name = plain(block.cells[at]).strip() if block is not None and at < len(block.cells) else ""
-        name = lost[0].id if lost[0].kind in (Kind.STACK, Kind.PROJECT) else name
+        name = group_name(lost[0]) if lost[0].kind in (Kind.STACK, Kind.PROJECT) else name
         if name or not self.lost:
             # If the row is still in the model, it was only filtered out.
             reason = "no longer matches" if lost[0] in self.model.rows else self.spec.gone
@@ -465,6 +466,8 @@ class TableLayout:
             return False
         keys = dict.fromkeys((*model.matches[: rows.MEASURED_ROWS], *(model.order[index] for index in self.visible())))
         columns = [slot.column for slot in rows.place_columns(self.spec, self.width, self._wide, self.first)]
+        placed = len(columns)
+        columns += [column for column in self.spec.columns if column.if_filled and column not in columns]
         sample = [model.rows[key] for key in keys if key in model.rows]
         known, self._measured_at = self._content or rows.ColumnMeasurements(), clock
         if self._state_may_shrink():
@@ -474,7 +477,7 @@ class TableLayout:
         # The sort column stays on screen, however empty it is.
         self._content = rows.ColumnMeasurements(content.widths, content.filled | {model.sort}, content.essential)
         slots = rows.place_columns(self.spec, self.width, self._wide, self.first, self._content)
-        self.measure_at = clock + _MEASURE_INTERVAL if len(slots) < len(columns) else inf
+        self.measure_at = clock + _MEASURE_INTERVAL if len(slots) < placed else inf
         shown = {slot.column.id for slot in slots}
         self._empty_columns = [one for one in columns if one.id not in shown and not content.widths.get(one.id)]
         if was_measured and slots == self.slots:

@@ -22,7 +22,7 @@ from backends.state.exits import SCHEDULE_DELAY
 from backends.state.findings import Finding, findings
 from backends.state.health import container_health, node_health
 from backends.state.known_causes import has_problem, service_cause
-from backends.state.projects import by_project
+from backends.state.projects import containers_of
 from backends.state.relations import relations
 from backends.state.severity import rank, severity
 from backends.state.slots import FAILURE_WINDOW, Problem
@@ -159,8 +159,8 @@ def running_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[Why
 
 def _containers(snapshot: Snapshot, key: Key, now: float) -> list[WhyEntry]:
     members: Sequence[Container] = [snapshot.containers[key.id]] if key.id in snapshot.containers else []
-    if key.kind is Kind.PROJECT and (project := by_project(snapshot.containers.values()).get(key.id)):
-        members = project.containers
+    if key.kind is Kind.PROJECT:
+        members = containers_of(snapshot, key)
     troubled = {f.key: f for f in findings(snapshot, now) if f.check == "health"}
     return [_container(container, troubled.get(container.key)) for container in members]
 

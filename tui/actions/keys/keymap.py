@@ -198,7 +198,7 @@ class Keymap:
             if action.mode or normalize_key(key) not in map(normalize_key, action.keys):
                 continue
             if action.kinds == _PROJECT:
-                continue  # a swarm has no Compose projects
+                continue  # the hint for stacks covers them
             if action.id.startswith("sort."):
                 sorts = True
             elif not action.views or action.views & LIST_IDS:

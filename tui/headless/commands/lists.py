@@ -62,10 +62,19 @@ class NetworksCommand(ListCommand):
 
 class StacksCommand(ListCommand):
     name = "stacks"
-    summary = "list stacks with their state"
-    runner = "lists:run_stacks"
+    summary = "list stacks and Compose projects with their state"
+    notes = (
+        "Only the table on a terminal includes Compose projects by default, from the nodes that respond within 2 s. "
+        "In a pipe, stderr names them. --json and --filter leave them out."
+    )
+    projects = Switch("include the Compose projects of all nodes, as a kind= filter does")
+    runner = "stacks"
     watched = "node service config secret network"
     shows_health = True
+
+    @property
+    def names_targets(self) -> bool:
+        return True  # its runner decides whether the relay service may start
 
 
 class ImagesCommand(ListCommand):

@@ -125,5 +125,7 @@ class DescribePage(InspectPage):
                 services |= {service.id for service in users[:MAX_SERVICES]}
             elif key.kind is Kind.STACK:
                 kinds |= {Kind.CONFIG}  # its revisions
+            elif key.kind is Kind.PROJECT:
+                kinds |= {Kind.CONTAINER}
         metrics = load_interest(self._ctx.snapshot if self._ctx else EMPTY, self.targets)
         return replace(base, kinds=kinds, services=services).merged(metrics)

@@ -33,7 +33,8 @@ def concerns(event: Event, key: Key, snapshot: Snapshot) -> bool:
     if event.source is EventSource.GAP:
         return True
     if key.kind in (Kind.STACK, Kind.PROJECT):
-        return event_stack(event, snapshot) == key.id
+        name = event_stack(event, snapshot)
+        return key.id in (name, f"{event.node_id}/{name}")
     if key.kind in (Kind.VOLUME, Kind.IMAGE):
         return key.id == f"{event.node_id}/{event.id}"
     values = event.attributes

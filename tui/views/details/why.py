@@ -9,7 +9,7 @@ from backends.diagnosis.fix import Fix, FixTarget
 from backends.diagnosis.why.diagnosis import GAP, PROBABLE
 from backends.model import Key, Kind, Snapshot
 from backends.state.placement import NodeVerdict, Placement, Test, why_pending
-from backends.state.projects import is_standalone
+from backends.state.projects import containers_of, group_name, is_standalone
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 from tui.text.fit import fit, line_width, width, wrap, wrap_line
@@ -35,9 +35,10 @@ _DIFF_STYLES = {"+": "ok", "-": "err"}
 
 
 def _members(snapshot: Snapshot, group: Key | None) -> str:
-    if is_standalone(snapshot) if group is None else group.kind is Kind.PROJECT:
-        count = sum(group is None or each.project == group.id for each in snapshot.containers.values())
-        return plural(count, "container") + (f" of {group.id}" if group else "")
+    if group is None and is_standalone(snapshot):
+        return plural(len(snapshot.containers), "container")
+    if group is not None and group.kind is Kind.PROJECT:
+        return f"{plural(len(containers_of(snapshot, group)), 'container')} of {group_name(group)}"
     services = plural(sum(group is None or each.stack == group.id for each in snapshot.services.values()), "service")
     return f"{services} of {group.id}" if group else f"{services} and {plural(len(snapshot.nodes), 'node')}"
 

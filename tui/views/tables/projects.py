@@ -12,7 +12,7 @@ from tui.views.tables.cells import age_column, count_column, name_column
 from tui.views.tables.spec import Column, TableSpec
 
 
-def _running(project: Project, ctx: RenderContext) -> Line:
+def running_line(project: Project, ctx: RenderContext) -> Line:
     return ((f"{project.running}/{len(project.containers)}", "warn bold" if _fault(project, ctx) else ""),)
 
 
@@ -20,16 +20,8 @@ def _fault(project: Project, ctx: RenderContext) -> bool:
     return any(severity(state) in ("err", "warn") for state in project_state_counts(project, ctx))
 
 
-def _worst(project: Project, ctx: RenderContext) -> tuple[int, str]:
+def worst_state(project: Project, ctx: RenderContext) -> tuple[int, str]:
     return min((rank(state), state) for state in project_state_counts(project, ctx))
-
-
-def _networks(project: Project) -> list[str]:
-    return [attachment.network for container in project.containers for attachment in container.networks]
-
-
-def _created(project: Project) -> float | None:
-    return min((container.created for container in project.containers if container.created is not None), default=None)
 
 
 #: Uses the column IDs of the stacks table, so the same keys sort both.
@@ -42,18 +34,20 @@ PROJECTS: TableSpec[Project] = TableSpec(
     depends=frozenset({Kind.CONTAINER}),
     columns=(
         name_column("name", "NAME", 20, lambda r, ctx: r.name),
-        Column("state", "STATE", 28, project_state_line, _worst, keep=True, sort_key="S"),
+        Column("state", "STATE", 28, project_state_line, worst_state, keep=True, sort_key="S"),
         count_column("services", "SERVICES", 8, lambda r, ctx: len(r.services), drop_order=3, sort_key="C"),
-        count_column("tasks", "CONTAINERS", 10, lambda r, ctx: len(r.containers), _running, keep=True, sort_key="O"),
-        count_column("networks", "NETWORKS", 8, lambda r, ctx: len(set(_networks(r))), drop_order=2, sort_key="W"),
-        age_column("age", "AGE", 4, _created, drop_order=1, sort_key="B"),
+        count_column(
+            "tasks", "CONTAINERS", 10, lambda r, ctx: len(r.containers), running_line, keep=True, sort_key="O"
+        ),
+        count_column("networks", "NETWORKS", 8, lambda r, ctx: len(r.networks), drop_order=2, sort_key="W"),
+        age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
     ),
     order=("name",),
     filters={
         "name": lambda r, ctx: r.name,
         "state": lambda r, ctx: " ".join(project_state_counts(r, ctx)),
         "service": lambda r, ctx: " ".join(r.services),
-        "network": lambda r, ctx: " ".join(_networks(r)),
+        "network": lambda r, ctx: " ".join(r.networks),
     },
     fault=_fault,
     detail=project_detail,

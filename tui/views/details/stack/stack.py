@@ -17,6 +17,7 @@ from tui.text.ago import age, ago
 from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, state
 from tui.views.details.network.network import used_line
+from tui.views.details.project import managers_text
 from tui.views.details.sheet import NONE, Sheet, one_row, spaced, tally
 from tui.views.details.stack.revisions import add_drift, current_revision, drift_line, revision_line
 from tui.views.render import Detail, RenderContext
@@ -73,6 +74,7 @@ def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = F
     sheet.fact("state", stack_state_line(stack, ctx))
     tasks = "task running" if max(running, desired) == 1 else "tasks running"
     sheet.fact("services", f"{len(services)}, with {count_of(running, desired, tasks)}")
+    sheet.fact("managed by", managers_text(services, snapshot))
     sheet.fact("created", ago(stack.created, ctx.now))
     current = current_revision(stack, ctx)
     sheet.fact("revision", revision_line(current, ctx))
@@ -165,6 +167,7 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         *(one_row("", service_cause(ctx.snapshot, id, ctx.now) or health[id].reason) for id in bad[:1]),
         *([one_row("revision", revision)] if (revision := revision_line(current, ctx)) else []),
         *([one_row("drift", drift_line(current.drift))] if current.drift else []),
+        *([one_row("managed", f"by {tools}")] if (tools := managers_text(services, ctx.snapshot)) else []),
         one_row("tasks", count_of(running, desired, "running")),
         one_row("services", spaced(*names)),
         one_row("networks", listing(networks, max_items=6) or NONE),
