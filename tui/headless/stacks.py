@@ -52,11 +52,11 @@ async def _print_unasked(connection: ConnectedCluster, args: StacksCommand, load
     with contextlib.suppress(BackendError):
         await _read_containers(cluster, args, limit, everywhere=connection.via_swarm or not starts_links(cluster))
     snapshot = cluster.snapshot
-    ctx, found = replace(loaded.ctx, snapshot=snapshot), projects(snapshot).values()
-    is_shown = bool(found) and sys.stdout.isatty()
+    ctx, known_projects = replace(loaded.ctx, snapshot=snapshot), projects(snapshot).values()
+    is_shown = bool(known_projects) and sys.stdout.isatty()
     code = print_list(connection, args, replace(loaded, table=_WITH_PROJECTS, ctx=ctx) if is_shown else loaded)
-    if found and not is_shown:
-        names = [f"{each['name']} on {each['node']} ({each['state']})" for each in ordered(STACKS, found, ctx)]
+    if known_projects and not is_shown:
+        names = [f"{each['name']} on {each['node']} ({each['state']})" for each in ordered(STACKS, known_projects, ctx)]
         plain.print_message(f"--projects adds the Compose projects {listing(names, plain.MAX_NAMES)}.")
     up = (node for node in snapshot.nodes.values() if node.state == "ready")  # the others are reported as skipped
     if unread := sorted(node.name for node in up if (Kind.CONTAINER, node.id) not in snapshot.listed_on):
