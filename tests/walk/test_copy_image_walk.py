@@ -23,7 +23,7 @@ def test_swarm_starts_rejected_tasks_from_the_copy(keyless_lab, link):
     manager.docker("create", "--name", name, BOX, "sleep", "3600")
     manager.docker("commit", name, name)
     manager.docker(*create, "--name", f"{name}-other", BOX, "sleep", "3600")
-    manager.docker(*create, "--name", name, name)
+    manager.docker(*create, "--constraint=node.role==worker", "--name", name, name)
     try:
         wait_for(
             lambda: all(node.containers_of(f"{name}-other") for node in keyless_lab.engines), "the other tasks", 60
@@ -35,7 +35,7 @@ def test_swarm_starts_rejected_tasks_from_the_copy(keyless_lab, link):
         else:
             output = subprocess.check_output(subcommand(manager, "copy-image", "--yes", name), text=True, timeout=120)
         # THEN the tasks run, and no container of the check is left
-        assert f"{name} now runs on current, manager1 and old" in output
+        assert f"Swarm has started {name} on current and old" in output
         assert not any("-image-" in node.docker("ps", "-a") for node in keyless_lab.engines)
     finally:
         manager.docker("service", "rm", name, f"{name}-other")

@@ -246,7 +246,7 @@ JSON = {"One object, unless interrupted. With `--plan`, see `plan`": _FIELDS}
 
 
 def _show_result(result: ChangeResult, args: ChangeCommand, revision: int | None) -> None:
-    success = ". ".join(filter(None, (result.message, result.hint)))
+    success = f"{result.message.rstrip('.')}. {result.hint}" if result.hint else result.message
     if args.json:
         plain.record(
             {

@@ -11,7 +11,7 @@ from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
 from backends.change.run.progress import TransferProgress
 from backends.change.run.report import ChangeResult
-from backends.change.transfer.requests import Backup, Restore
+from backends.change.transfer.requests import Backup, CopyImage, Restore
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.text.fit import wrapped
@@ -36,7 +36,7 @@ class TransferDialog(Dialog):
         is_rehearsal = isinstance(request, Restore) and request.options.flag("rehearse")
         self._verdicts = ("passed", "not passed") if is_rehearsal else ("done", "not completed")
         self._cancel = "Cancel and undo" if prepared.plan.undo.possible else "Cancel"
-        if is_rehearsal or isinstance(request, Backup):
+        if is_rehearsal or isinstance(request, Backup | CopyImage):
             self._cancel = "Cancel and clean up"
         self._change: shutdown.RunningChange | None = None
         self._is_paused = False

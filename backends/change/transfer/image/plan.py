@@ -11,7 +11,7 @@ from backends.change.cli.flags import Source
 from backends.change.cli.image_reference import name_and_tag, reference_error, with_tag
 from backends.change.effects import Action, PredictedEffect
 from backends.change.names import find_service, node_named
-from backends.change.plan_summary import PlanSummary, Undo
+from backends.change.plan_summary import PlanSummary
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.run.procedure import ProcedureVerb, Remaining
@@ -45,8 +45,8 @@ async def draft(request: CopyImage, inspector: Inspector, cluster: Cluster, env:
     reference = with_tag(service.image if service else request.name)
     nodes = _wanted_nodes(request, service, snapshot)
     named = {node.id for node in nodes} if request.nodes else set()
-    tasks = relations(snapshot).tasks_of(service.id) if service else ()
-    preferred = {snapshot.node_id, *(task.node_id for task in tasks if task.is_up)}
+    running = [task for task in relations(snapshot).tasks_of(service.id) if task.is_up] if service else []
+    preferred = {snapshot.node_id, *(task.node_id for task in running)}
 
     spare = await _spare_image(inspector) or reference
     await reach(cluster, (node.id for node in nodes if named or node.availability == "active"), spare)
@@ -78,6 +78,7 @@ async def draft(request: CopyImage, inspector: Inspector, cluster: Cluster, env:
         spare_image=spare,
         reference=reference,
         service=service.id if service else "",
+        running=tuple(task.id for task in running),
         source=source,
         image_id=image["Id"],
         build=build_of(image),
@@ -183,10 +184,10 @@ def summary(request: CopyImage, snapshot: Snapshot, compiled: Compiled | None) -
         unchanged = f"No node {which} lacks the image; nothing changes. {advice}".strip()
         return PlanSummary(title, (unchanged,) if compiled else ())
     names = listing([snapshot.node_name(id) for id in state.targets], len(state.targets))
-    build = f"{_short_id(state.image_id)}, {size(state.size)}"
+    build = f"{_short_id(state.image_id)}, {size(state.size)} to transfer"
     main = f"Copies {state.reference} ({build}) from {snapshot.node_name(state.source)} to {names}. Nothing restarts."
     check = "creates a container from each copy, and removes it without starting it"
-    return PlanSummary(title, (main,), facts=(("check", check),))
+    return PlanSummary(title, (main,), facts=(("check", check), ("on error", "complete copies stay")))
 
 
 def remaining(state: ImageCopyState, undo: bool) -> Remaining:
@@ -200,7 +201,6 @@ COPY_IMAGE = ProcedureVerb(
     plan=summary,
     sources=(Source.SERVICE, Source.NODE),
     needs=frozenset({Kind.SERVICE, Kind.TASK}),
-    undo=lambda *_: Undo.impossible("complete copies stay, also after an error"),
     state=ImageCopyState,
     draft=draft,
     procedure=run.procedure,

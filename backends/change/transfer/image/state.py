@@ -16,6 +16,8 @@ class ImageCopyState(ProcedureState):
     reference: str
     service: str = ""
     """The ID of the service whose image it is, if the command names one."""
+    running: tuple[str, ...] = ()
+    """IDs of the service's tasks that ran before the copy."""
     source: str
     image_id: str
     """On the source. The copy is made from this ID, so that a rebuild cannot change what is copied."""

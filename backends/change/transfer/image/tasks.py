@@ -57,5 +57,5 @@ async def report_tasks(run: ProcedureRun[ImageCopyState]) -> str:
             run.failures.append(f"{service.name} still fails on {snapshot.node_name(last.node_id)}: {last.error}")
             return ""
         return f"{service.name} does not run yet: Swarm's next attempt is still to come, or under way."
-    nodes = {snapshot.node_name(task.node_id) for task in tasks if task.is_up}
-    return f"{service.name} now runs on {listing(sorted(nodes))}." if nodes and _rejected(tasks) else ""
+    nodes = {snapshot.node_name(task.node_id) for task in tasks if task.is_up and task.id not in run.state.running}
+    return f"Swarm has started {service.name} on {listing(sorted(nodes))}." if nodes else ""

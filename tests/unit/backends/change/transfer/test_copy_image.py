@@ -68,7 +68,7 @@ async def test_a_service_s_constraints_choose_the_nodes_and_nothing_restarts(swa
     build(swarm, MANAGER)
     await create_app(swarm, f"--constraint node.hostname=={HOME}")
     before = containers(swarm)
-    await swarm.do("copy-image app")
+    assert "has started" not in (await swarm.do("copy-image app")).text
     assert tagged(swarm).keys() == {MANAGER, HOME}
     assert containers(swarm) == before
 
@@ -196,7 +196,7 @@ async def test_the_next_attempt_of_a_rejected_task_is_awaited(swarm):
     reject_without_image(swarm, lambda: "waiting for Swarm to start app" not in swarm.steps)
     await create_app(swarm)
     # WHEN its image is copied THEN the result says where it runs
-    assert f"app now runs on {OTHER}" in (await swarm.do("copy-image app")).text
+    assert f"Swarm has started app on {OTHER}" in (await swarm.do("copy-image app")).text
 
 
 async def test_a_task_that_is_rejected_again_fails_the_command(swarm):
