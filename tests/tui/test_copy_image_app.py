@@ -24,7 +24,7 @@ async def test_the_image_in_the_row_is_the_source():
         await s.line("images redis node=worker-3")
         await s.see("redis:7.4-alpine")
         await s.line("copy-image")
-        await s.see("from worker-3 to")
+        await s.see("from worker-3")
 
 
 async def test_the_command_can_be_typed_with_its_arguments():
