@@ -12,7 +12,7 @@ from backends.util import folders
 from tui.config.option_types import Option, Switch, TextOption, options_of
 from tui.views import tabs
 
-VERSION = "1.3.0"
+VERSION = "1.4.0"
 
 
 THEMES = ("auto", "dark", "light", "ansi")

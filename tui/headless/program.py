@@ -175,6 +175,7 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
                 connect_nodes=config.ssh,
                 failover=args.keeps_running and spec.scheme != "unix",
             )
+            cluster.declare_tools(config.managed_by)
             stack.push_async_callback(cluster.aclose)
             config = await _with_swarm_guards(options, config, spec, args, cluster)
             marks = config.marks(spec)

@@ -10,7 +10,7 @@ from backends.model.surroundings import RequestPath, Routing
 from backends.state.relations import relations
 from backends.util.wording import listing
 
-_MAX_PLACES = 8
+_MAX_PLACES, _MAX_GROUPS = 8, 6
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -70,8 +70,9 @@ def route_warnings(routing: Routing, stoppages: Collection[Stoppage], snapshot: 
                 if _closes_ports(path.proxy, stoppage, snapshot):
                     partly_down.setdefault(_name(path.proxy, snapshot), set()).add(place)
     if down:
-        groups = (f"{_places(places)} (with {name})" for name, places in sorted(down.items()))
-        yield f"Routes that go down: {listing(list(groups), 4)}."
+        groups = [f"with {name}: {_places(places)}" for name, places in sorted(down.items())]
+        rest = [f"and those of {len(groups) - _MAX_GROUPS} more"] if len(groups) > _MAX_GROUPS else []
+        yield f"Routes that go down {'; '.join((*groups[:_MAX_GROUPS], *rest))}."
     for name, places in sorted(partly_down.items()):
         yield f"{name} stops on the node, so requests to that node's address fail: {_places(places)}."
     for key in routing.incomplete:

@@ -130,8 +130,8 @@ class FaultCause(StrEnum):
     PORT_LABEL = CauseSpec(
         "port-label",
         CauseGroup.PROXY,
-        "The backend's port label is missing or wrong, or only one side uses HTTPS.",
-        fix="Corrects the `port` or `scheme` label.",
+        "The backend's port is missing or wrong in a label or in the proxy's file, or only one side uses HTTPS.",
+        fix="Corrects the `port` or `scheme` label, or names the file or the deploy tool's setting.",
         checks=(DoctorCheck.ROUTES,),
         traits=CauseTrait.MINOR,
     )

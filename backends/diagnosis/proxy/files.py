@@ -20,7 +20,7 @@ _MAX_FOLDER = 64 << 20
 _MAX_LINKS = 50
 
 
-class Unreadable(LookupError):
+class FileNotRead(LookupError):
     """Its text completes a sentence about a file or directory."""
 
 
@@ -33,7 +33,7 @@ def containers_of(snapshot: Snapshot, key: Key) -> list[tuple[str, str]]:
 
 
 class ProxyFileReader:
-    """Its methods raise ``Unreadable``, ``BackendError``, ``ValueError`` and ``TarError``."""
+    """Its methods raise ``FileNotRead``, ``BackendError``, ``ValueError`` and ``TarError``."""
 
     def __init__(self, cluster: Cluster, snapshot: Snapshot, key: Key) -> None:
         self._cluster, self._snapshot, self._key = cluster, snapshot, key
@@ -57,9 +57,9 @@ class ProxyFileReader:
             match await self._cluster.inspect(Key(Kind.CONFIG, self._configs[path])):
                 case {"Spec": {"Data": str(data), **spec}} if not spec.get("Templating"):
                     return base64.b64decode(data).decode(errors="replace")
-            raise Unreadable("it is a template")
+            raise FileNotRead("it is a template")
         if path in self._secrets:
-            raise Unreadable("it is a secret")
+            raise FileNotRead("it is a secret")
         engine, id = await self._container()
         stat = await engine.path_stat(id, path)
         return None if stat is None else await engine.read_files(id, stat.target or path, _first_file)
@@ -69,10 +69,10 @@ class ProxyFileReader:
         engine, id = await self._container()
         stat = await engine.path_stat(id, path)
         if stat is None:
-            raise Unreadable("it does not exist")
+            raise FileNotRead("it does not exist")
         contents = await engine.read_files(id, stat.target or path, partial(_matching_files, path, suffixes))
         if len(contents.links) > _MAX_LINKS:
-            raise Unreadable(f"it has over {_MAX_LINKS} symbolic links")
+            raise FileNotRead(f"it has over {_MAX_LINKS} symbolic links")
         for link in contents.links:
             contents.texts[link] = await self.text(link) or ""
         return {name: text for name, text in contents.texts.items() if not self.is_from_swarm(name)}
@@ -80,7 +80,7 @@ class ProxyFileReader:
     async def _container(self) -> tuple[Engine, str]:
         containers = containers_of(self._snapshot, self._key)
         if not containers:
-            raise Unreadable("the proxy has no running task")
+            raise FileNotRead("the proxy has no running task")
         node_id, id = min(containers, key=lambda pair: pair[0] != self._snapshot.node_id)
         return await self._cluster.engine_at(node_id), id
 
@@ -97,7 +97,7 @@ def _matching_files(folder: str, suffixes: tuple[str, ...], stream: BinaryIO) ->
     with tarfile.open(fileobj=stream, mode="r|") as archive:
         for member in archive:
             if member.offset_data + member.size > _MAX_FOLDER:
-                raise Unreadable(f"it holds over {_MAX_FOLDER >> 20} MiB")
+                raise FileNotRead(f"it holds over {_MAX_FOLDER >> 20} MiB")
             path = posixpath.join(folder, member.name.partition("/")[2])
             if member.isdir() or not path.lower().endswith(suffixes):
                 continue
@@ -116,5 +116,5 @@ def _first_file(stream: BinaryIO) -> str:
 def _text_of(archive: tarfile.TarFile, member: tarfile.TarInfo | None) -> str:
     file = archive.extractfile(member) if member and member.isfile() and member.size <= _MAX_FILE else None
     if file is None:
-        raise Unreadable(f"{member.name if member else 'it'} is not a regular file of up to {_MAX_FILE >> 20} MiB")
+        raise FileNotRead(f"{member.name if member else 'it'} is not a regular file of up to {_MAX_FILE >> 20} MiB")
     return file.read().decode(errors="replace")

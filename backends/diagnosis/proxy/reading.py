@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Any
 
 from backends.diagnosis.proxy import nginx, traefik_files
-from backends.diagnosis.proxy.files import ProxyFileReader, Unreadable, containers_of
+from backends.diagnosis.proxy.files import FileNotRead, ProxyFileReader, containers_of
 from backends.diagnosis.proxy.model import NGINX, Listeners, ReverseProxy
 from backends.diagnosis.proxy.settings import FilesByProxy, ProxyFiles, proxies, route_sources
 from backends.model import Key, Snapshot
@@ -51,7 +51,7 @@ def _noting(unread: list[str], subject: str) -> Iterator[None]:
         yield
     except TimeoutError:
         unread.append(f"{subject} was not read in time")
-    except (BackendError, Unreadable, ValueError, tarfile.TarError) as error:
+    except (BackendError, FileNotRead, ValueError, tarfile.TarError) as error:
         unread.append(f"{subject} was not read ({str(error).rstrip('.')})")
 
 
@@ -83,7 +83,7 @@ async def _with_routes(known: ProxyFiles, proxy: ReverseProxy, reader: ProxyFile
             async with asyncio.timeout(_TIMEOUT):
                 text = await reader.text(path)
             if text is None:
-                raise Unreadable("it does not exist")
+                raise FileNotRead("it does not exist")
             texts[path] = text
     documents, problems = await asyncio.to_thread(parse_route_files, proxy.kind, texts)
     return replace(known, routes=documents, unread=(*unread, *problems))

@@ -13,6 +13,8 @@ SUFFIXES = (".toml", ".yaml", ".yml")
 #: Options of one router, service or middleware. YAML aliases could otherwise expand without end.
 _MAX_OPTIONS = 500
 _MAX_DEPTH = 8
+#: The key for every empty option, which must count towards the limit too.
+_UNSET = "unset"
 
 
 def has_template(text: str) -> bool:
@@ -62,8 +64,10 @@ def _section(document: object, name: str) -> Mapping[str, object]:
 
 
 def _options(key: str, value: object, depth: int = 0) -> Iterator[tuple[str, str]]:
-    if depth > _MAX_DEPTH or value is None or value == []:
-        yield f"unused.{key}", ""  # counts towards the limit
+    if value is None or value == []:
+        yield _UNSET, ""
+    elif depth > _MAX_DEPTH:
+        yield key, "true"
     elif isinstance(value, dict) and value:
         for name, inner in value.items():
             yield from _options(f"{key}.{str(name).lower()}", inner, depth + 1)

@@ -192,7 +192,7 @@ class ServiceCause(StrEnum):
         TaskStage.IMAGE,
         "`No such image` on some nodes.",
         "Another node has the image, and the registry lookup fails.",
-        "Pins the service, or shows how to copy the image.",
+        "Copies the image with `dnet-tui copy-image`, and says how to avoid that after each build.",
     )
     IMAGE_NOT_FOUND = ServiceCauseSpec(
         "image-not-found",

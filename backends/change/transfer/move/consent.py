@@ -18,14 +18,14 @@ FLAG = "allow-managed"
 def require_consent(services: Iterable[Service], node: Node, pin: str, snapshot: Snapshot) -> None:
     """Raises ``BadCommand`` if a tool's next deploy could separate one of ``services`` from its moved data."""
     for warning in tool_warnings(services, node, pin, snapshot):
-        raise refuse(warning.removesuffix("."), FLAG, f"to move it and then do that, add --{FLAG}")
+        raise refuse(warning.removesuffix("."), FLAG, f"to go ahead, add --{FLAG}")
 
 
 def tool_warnings(services: Iterable[Service], node: Node, pin: str, snapshot: Snapshot) -> Iterator[str]:
     for service, managed in _overwritten(services, node, snapshot):
         harm = "stop it, or return it" if managed.tool.pins_by_id else "return it"
-        setting = pin_setting(managed, service, pin, snapshot)
-        yield f"{lead_in(managed, [service.name])} could {harm} to the old copy. Before that, set there {setting}."
+        advice = f"Right after the move, change it there too ({pin_setting(managed, service, pin, snapshot)})."
+        yield f"{lead_in(managed, [service.name])} could {harm} to the old copy. {advice}"
 
 
 def tool_settings(services: Iterable[Service], node: Node, pin: str, snapshot: Snapshot) -> list[tuple[str, str]]:

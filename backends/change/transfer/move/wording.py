@@ -13,7 +13,7 @@ def moved(state: MoveState, snapshot: Snapshot) -> str:
     if sources := sorted({snapshot.node_name(store.source) for store in state.copied}):
         text += f" with {size(sum(store.size for store in state.copied))}; the old copy stays on {listing(sources)}"
     for tool, setting in state.tool_settings.items():
-        text += f". Before the next deploy from {tool}, set there {setting}"
+        text += f". Change it in {tool} too, before its next deploy ({setting})"
     if state.tool_settings:
         return text
     return f"{text}. For the Compose file: {compose_line(state.pin)}"
