@@ -49,7 +49,7 @@ class DeployTool(Value, frozen=True, kw_only=True):
     suggests: Callable[[Service | Container, Snapshot], bool] | None = None
     """Whether weaker signs point to it."""
     own_parts: str = ""
-    """Matches the names of its own services and containers, to which its forms do not apply."""
+    """Matches the names of its own services and containers, such as its proxy."""
     places: Mapping[Aspect, str] = MappingProxyType({})
     """Where its users set each aspect. A deploy overwrites these, and may overwrite others."""
     keeps: frozenset[Aspect] = frozenset()
@@ -58,6 +58,8 @@ class DeployTool(Value, frozen=True, kw_only=True):
     """Replaces ``places`` for a stack or Compose project, if users write its file."""
     pins_by_id: bool = False
     """True if a deploy replaces only the constraints on ``node.id``, and keeps the others."""
+    local_build: str = ""
+    """Matches the images that it builds without a registry. ``{}`` stands for the service's name."""
     default_constraint: str = ""
     """What it gives a service with mounts, unless the user has set a placement."""
 
@@ -65,6 +67,8 @@ class DeployTool(Value, frozen=True, kw_only=True):
 class ManagedBy(Value, frozen=True):
     tool: DeployTool
     is_certain: bool = True
+    is_own_part: bool = False
+    """True for a part of the tool itself. Nothing is known about how the tool updates that."""
 
     @property
     def text(self) -> str:
@@ -116,6 +120,7 @@ TOOLS = (
         },
         keeps=frozenset({Aspect.RESOURCES, Aspect.HEALTH_CHECK, Aspect.LABELS, Aspect.OTHER}),
         pins_by_id=True,
+        local_build=r"img-captain-[^/]+",
     ),
     DeployTool(
         name="Coolify",
@@ -144,6 +149,7 @@ TOOLS = (
             Aspect.REGISTRY: "Registry",
         },
         stack_place="its Compose file",
+        local_build=r"{}:latest",
         default_constraint="node.role==manager",
     ),
 )
@@ -159,12 +165,12 @@ def managed_by(item: Service | Container, snapshot: Snapshot) -> ManagedBy | Non
         return _named(name, item)
     for tool in TOOLS:
         if any(labels.get(key, "false") != "false" for key in tool.labels):
-            return ManagedBy(_as_applied(tool, item))
+            return _managed(tool, item)
     if name := _from_setting(item, snapshot.declared_tools):
         return _named(name, item)
     for tool in TOOLS:
         if tool.suggests is not None and tool.suggests(item, snapshot):
-            return ManagedBy(_as_applied(tool, item), is_certain=False)
+            return _managed(tool, item, is_certain=False)
     return None
 
 
@@ -172,6 +178,10 @@ def managed_text(item: Service | Container, snapshot: Snapshot) -> str:
     """Returns ``CapRover``, ``probably Dokploy``, or an empty string."""
     managed = managed_by(item, snapshot)
     return managed.text if managed else ""
+
+
+def is_local_build(image: str, service: Service, managed: ManagedBy) -> bool:
+    return re.fullmatch(managed.tool.local_build.format(re.escape(service.name)), image) is not None
 
 
 def _from_setting(item: Service | Container, declared: Mapping[str, str]) -> str:
@@ -187,9 +197,10 @@ def _named(name: str, item: Service | Container) -> ManagedBy | None:
     if name.lower() == _NO_TOOL:
         return None
     known = next((tool for tool in TOOLS if tool.name.lower() == name.lower()), None)
-    return ManagedBy(_as_applied(known, item) if known else DeployTool(name=" ".join(name.split())[:_MAX_NAME]))
+    return _managed(known or DeployTool(name=" ".join(name.split())[:_MAX_NAME]), item)
 
 
-def _as_applied(tool: DeployTool, item: Service | Container) -> DeployTool:
-    """Nothing is known about how a tool updates itself."""
-    return DeployTool(name=tool.name) if re.fullmatch(tool.own_parts, item.name) else tool
+def _managed(tool: DeployTool, item: Service | Container, *, is_certain: bool = True) -> ManagedBy:
+    if tool.own_parts and re.fullmatch(tool.own_parts, item.name):
+        return ManagedBy(DeployTool(name=tool.name), is_certain, is_own_part=True)
+    return ManagedBy(tool, is_certain)

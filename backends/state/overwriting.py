@@ -53,7 +53,7 @@ def place_of(managed: ManagedBy, item: Service | Container, aspect: Aspect) -> s
 def tool_advice(item: Service | Container, aspect: Aspect, snapshot: Snapshot, action: str) -> str:
     """Returns ``In CapRover, ACTION (PLACE).``, or nothing if no tool manages ``item``."""
     managed = managed_by(item, snapshot)
-    if managed is None:
+    if managed is None or managed.is_own_part:
         return ""
     where = f"In {managed.tool.name}" if managed.is_certain else f"If {managed.tool.name} manages {item.name}"
     place = place_of(managed, item, aspect)
@@ -71,6 +71,8 @@ def pin_setting(managed: ManagedBy, service: Service, pin: str, snapshot: Snapsh
 def lead_in(managed: ManagedBy, names: Iterable[str]) -> str:
     """Begins a sentence whose subject is the tool's next deploy."""
     subject = listing(sorted(names), 4)
+    if managed.is_own_part:
+        return f"{managed.tool.name} may set up {subject} anew, and so"
     if managed.is_certain:
         return f"{managed.tool.name} manages {subject}, and its next deploy"
     return f"{managed.tool.name} probably manages {subject}. If so, its next deploy"
@@ -95,6 +97,8 @@ def outcome_of(
     undone = _undone(managed, item, aspects)
     if not undone:
         return ""
+    if managed.is_own_part:
+        return "undo this."
     places = {aspect: place_of(managed, item, aspect) for aspect in undone}
     verb = "undoes" if any(places.values()) else "may undo"
     if pin and Aspect.PLACEMENT in undone and isinstance(item, Service):

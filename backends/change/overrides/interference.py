@@ -186,7 +186,7 @@ def deploy_warnings(homes: Iterable[tuple[Spec, Collection[str]]], snapshot: Sna
         service = checked_service(unpinned(spec)).service
         if not can_leave_data(service, snapshot):
             continue
-        if managed := managed_by(service, snapshot):
+        if (managed := managed_by(service, snapshot)) and not managed.is_own_part:
             yield f"{lead_in(managed, [service.name])} could start it without the data. Do not deploy it meanwhile."
         elif nested(spec, "Labels", STACK_LABEL):
             nodes = [snapshot.nodes[id] for id in set(node_ids) if id in snapshot.nodes]

@@ -18,7 +18,7 @@ def overwrite_warnings(effects: Iterable[PredictedEffect], pins: dict[str, str],
         managed = managed_by(item, snapshot) if item else None
         if item is None or managed is None:
             continue
-        if effect.action is Action.REMOVE:
+        if effect.action is Action.REMOVE and not managed.is_own_part:
             outcome = "may bring it back. Delete it there too."
         else:
             outcome = outcome_of(managed, item, aspects_of(effect.fields), pins.get(item.name, ""), snapshot)

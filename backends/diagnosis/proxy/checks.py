@@ -122,7 +122,7 @@ def stopped_proxy(snapshot: Snapshot, proxy: ReverseProxy) -> NetworkFault | Non
     if container is None or container.state == "running":
         return None
     node = snapshot.node_name(container.node_id)
-    message = f"The proxy {proxy.name}{node and f' on {node}'} is {container.state}, so none of its routes work."
+    message = f"The proxy {proxy.name}{node and f' on {node}'} does not run, so none of its routes work."
     fix = NO_FIX
     if container.state in ("exited", "created"):
         fix = Fix.of(FixEffect.DOCKER, "docker start", proxy.name).on(node)

@@ -39,6 +39,7 @@ from backends.diagnosis.proxy.traefik_files import file_sources, server_urls
 from backends.diagnosis.proxy.traefik_labels import LabelSource, from_version_1, items, read_labels, traefik_only
 from backends.diagnosis.proxy.upstreams import with_upstream
 from backends.model import Network, Snapshot
+from backends.state.deploy_tools import managed_by
 from backends.util.quoting import join
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing
@@ -212,8 +213,10 @@ class TraefikRoutes:
             fix = owner.relabel({k: v for k, v in renamed.items() if k[8:] not in source.labels.values}, old)
             message = f"Traefik ignores {owner.name}, which has both traefik.docker.* and traefik.swarm.* labels."
             certain = self._proxy.version >= (3, 3)
+            managed = managed_by(self._snapshot.services[owner.key.id], self._snapshot)
+            hint = f"if your own file does not have both, update {managed.tool.name}" if managed else ""
             problems.append(
-                problem(FaultCause.INVALID_LABELS, owner, "conflicting labels", message, fix=fix, certain=certain)
+                problem(FaultCause.INVALID_LABELS, owner, "conflicting labels", message, hint, fix=fix, certain=certain)
             )
         service = self._snapshot.services.get(owner.key.id)
         if swarm and service is not None and service.endpoint_mode == "dnsrr" and self._uses_virtual_ip(source):

@@ -182,7 +182,8 @@ def _with_retry(case: Case, explanation: Explanation) -> tuple[Explanation, Fix]
     if not fix:
         return explanation, NO_FIX
     if case.health.problem is Problem.ROLLED_BACK:
-        retry = repeated(case, update)
+        is_new_build = FixEffect.COPY_IMAGE in fix.effects  # its tag may be the same
+        retry = repeated(case, update) or (retry if is_new_build else NO_FIX)
         if is_own and not (update and retry):
             advice = f"The previous spec runs again. Correct the update before you repeat it, as in: {fix}"
             return replace(explanation, fix=NO_FIX, advice=joined_advice(explanation.advice, advice)), NO_FIX

@@ -20,6 +20,8 @@ def retry_advice(service: Service, tasks: Sequence[Task], snapshot: Snapshot) ->
     command = advised_update(service.name, service, snapshot, "--force")
     if service.has_paused_update:
         return f"The update of {service.name} is paused. To try again, run {command}"
+    if service.is_rolled_back and _rejected(tasks):
+        return f"Swarm has rolled the last update of {service.name} back. To start the new build, deploy it again."
     if _rejected(tasks) - {task.replica for task in tasks if task.is_active or task.state == "complete"}:
         return f"Swarm has given up on a task of {service.name}. To try again, run {command}"
     return ""

@@ -47,7 +47,7 @@ def is_replaced_by_pin(constraint: str, service: Service, snapshot: Snapshot) ->
 def _overwritten(services: Iterable[Service], node: Node, snapshot: Snapshot) -> Iterator[tuple[Service, ManagedBy]]:
     for service in services:
         managed = managed_by(service, snapshot)
-        if managed is not None and not _tool_places_on(node, service, snapshot):
+        if managed is not None and not managed.is_own_part and not _tool_places_on(node, service, snapshot):
             yield service, managed
 
 

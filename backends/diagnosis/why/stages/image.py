@@ -22,7 +22,7 @@ from backends.diagnosis.why.rules import certain, on_error, other_nodes
 from backends.model import Kind, Node, Snapshot
 from backends.model.spec import nested
 from backends.state.constraints import platform_fits
-from backends.state.deploy_tools import Aspect, managed_by
+from backends.state.deploy_tools import Aspect, is_local_build, managed_by
 from backends.state.overwriting import pin_setting, tool_advice
 from backends.state.placement import placement
 from backends.state.relations import relations
@@ -95,13 +95,27 @@ def _pull_failure(case: Case, manager: RegistryAnswer | None, own: RegistryAnswe
     # A local build has no digest, and its name stands for Docker Hub.
     may_be_local = registry == "docker.io" and name == image and failure is not LookupFailure.RATE_LIMIT
     is_unpublished = failure is LookupFailure.MISSING or (may_be_local and (manager is None or manager.failure))
-    if is_unpublished and (explanation := _elsewhere(case) or _without_registry(case) or _wrong_name(case, answer)):
+    if is_unpublished and (explanation := _unpublished(case, answer)):
         return explanation
     if answer is None:
         message = f"{case.node} cannot pull {name}, and {registry} does not respond in time"
         return Explanation(Cause.PULL_FAILED, message, advice=_try_pull(case))
     explanation = _refusal(case, answer, works_on_manager=manager is not None and manager.failure is not failure)
     return explanation if own else replace(explanation, confirmed=False)
+
+
+def _unpublished(case: Case, answer: RegistryAnswer | None) -> Explanation | None:
+    return _elsewhere(case) or _without_registry(case) or _lost_build(case) or _wrong_name(case, answer)
+
+
+def _lost_build(case: Case) -> Explanation | None:
+    image, managed = case.task.image, managed_by(case.service, case.snapshot)
+    if managed is None or not is_local_build(image, case.service, managed):
+        return None
+    message = f"image {image} is a build of {managed.tool.name} that no registry has, and it is not on {case.node}"
+    evidence = ("no other node is known to have it; a prune removes an image that no container uses",)
+    advice = tool_advice(case.service, Aspect.IMAGE, case.snapshot, "deploy it again, which builds the image anew")
+    return Explanation(Cause.IMAGE_NOT_FOUND, message, evidence, advice=advice, confirmed=managed.is_certain)
 
 
 def _try_pull(case: Case) -> str:
@@ -124,7 +138,12 @@ def _elsewhere(case: Case) -> Explanation | None:
     advice = "Push it to a registry (a private one needs --with-registry-auth)."
     if "@" in image:  # a loaded image has no digest
         return certain(Cause.IMAGE_ONLY_LOCAL, message, (), pin_to(case, nodes), advice)
-    copy = Fix.of(FixEffect.COPY_IMAGE, "dnet-tui copy-image", case.service.name)
+    # After a rollback, the service may have another image than the task that failed.
+    is_current = case.snapshot.services[case.service.id].image == image
+    targets = sorted((case.node, *(one.name for one in others.fitting)))
+    copy = Fix.of(
+        FixEffect.COPY_IMAGE, "dnet-tui copy-image", *([case.service.name] if is_current else [image, *targets])
+    )
     return certain(Cause.IMAGE_ONLY_LOCAL, message, (), copy, _lasting_remedies(case, nodes, advice))
 
 

@@ -90,4 +90,6 @@ def test_a_fix_says_where_to_make_it_last(fields, flags, expected):
 
 def test_a_tool_s_own_service_is_not_sent_to_its_forms():
     fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update --env-add A=1", "captain-nginx")
-    assert keeping_data(fix, swarm(service("captain-nginx", **CAPROVER))).warning.endswith("Change it there too.")
+    assert keeping_data(fix, swarm(service("captain-nginx", **CAPROVER))).warning == (
+        "CapRover may set up captain-nginx anew, and so undo this."
+    )
