@@ -16,6 +16,7 @@ _SLOWEST = [
     "test_plans",
     "test_fixes_walk",
     "test_url_walk",
+    "test_platforms_walk",
     "test_relay_service_endings_lab",
     "test_packet_faults_walk",
     "test_firewall_fixes_lab",

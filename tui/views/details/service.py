@@ -9,7 +9,7 @@ from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.state.balance import only_node
 from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import advised_rollback
-from backends.state.deploy_tools import managed_text
+from backends.state.deploy_tools import managed_by, managed_text
 from backends.state.evaluation import listed_tasks
 from backends.state.findings import shown_health
 from backends.state.grouping import Memo
@@ -335,8 +335,9 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     unread = listed_tasks(service, ctx.snapshot) is None
     listed = spaced(*slots) if slots else line(("none", "muted"))
     rows += (one_row("replicas", _loading(ctx) if unread else listed, cells=cells), *reason)
-    if tool := managed_text(service, ctx.snapshot):
-        rows.append(one_row("managed", f"by {tool}", cells=cells))
+    if managed := managed_by(service, ctx.snapshot):
+        by_tool = f"by {managed.tool.name}" if managed.is_certain else f"probably by {managed.tool.name}"
+        rows.append(one_row("managed", by_tool, cells=cells))
     if stores := data_of(service, ctx.snapshot):
         data = max(stores, key=lambda data: (bool(data.strays), data.at_risk))
         where = "shared" if data.sharing == "shared" else copies_line(data, ctx.snapshot)

@@ -70,7 +70,11 @@ class RoutesPage(ListPage):
         finally:
             self._is_reading = False
         if self.is_mounted:
+            selected: RouteRow | None = self.table.cursor_row
             self.reload_rows()
+            if selected is not None and selected.gap and self.table.cursor_row is None:
+                self.table.move("home")  # off the row that stood for the routes until now
+                self.show_all()
             self._read_files(self.ui.cluster.snapshot)
 
     def _trace(self) -> None:
