@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Mode, Service, Snapshot
 from backends.state.data import uses
-from backends.state.deploy_tools import managed_text
+from backends.state.deploy_tools import managed_by, managed_text
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.severity import severity
@@ -176,6 +176,13 @@ def _managed(s: Service, ctx: RenderContext) -> str:
     return managed_text(s, ctx.snapshot)
 
 
+def _managed_briefly(s: Service, ctx: RenderContext) -> str:
+    managed = managed_by(s, ctx.snapshot)
+    if managed is None:
+        return ""
+    return managed.tool.name if managed.is_certain else f"{managed.tool.name}?"
+
+
 _TAG = text_column("image", "TAG", 13, _tag, drop_order=6)
 _COLUMNS: tuple[Column[Service], ...] = (
     name_column("name", "NAME", 22, lambda r, ctx: r.name, narrow=17),
@@ -198,7 +205,7 @@ _COLUMNS: tuple[Column[Service], ...] = (
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
     age_column("updated", "UPDATED", 7, lambda r: r.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", wide=True, sort_key="Z", truncate="m"),
-    text_column("managed", "MANAGED BY", 16, _managed, "muted", drop_order=5, if_filled=True),
+    text_column("managed", "MANAGED BY", 10, _managed_briefly, "muted", drop_order=5, if_filled=True),
     age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
 )
 
