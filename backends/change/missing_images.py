@@ -36,7 +36,7 @@ class MissingImage:
     unchecked: tuple[str, ...]
     """Names of the nodes that could not be asked."""
     holders: tuple[str, ...]
-    """Names of the nodes that have it, and that may run the service."""
+    """Names of the nodes that have it, and that run or may run the service."""
 
     @property
     def binds_to_one_node(self) -> bool:
@@ -60,11 +60,12 @@ async def missing_images(services: Iterable[Service], inspector: Inspector) -> d
         path, running = inspect_path("images", service.image), _running_on(service, snapshot)
         copies = {id: image for (id, asked), image in answers.items() if asked == path}
         present = running | {id for id, image in copies.items() if image}
+        usable = running | (present & {node.id for node in nodes})  # a paused node keeps its tasks
         missing = MissingImage(
             service=service,
             lacking=_names(node for node in nodes if node.id not in present and node.id in copies),
             unchecked=_names(node for node in nodes if node.id not in present and node.id not in copies),
-            holders=_names(node for node in nodes if node.id in present),
+            holders=_names(snapshot.nodes[id] for id in usable & snapshot.nodes.keys()),
         )
         may_be_local = "/" not in service.image or _is_unpushed(copies.values())
         if not present or not (missing.lacking or (missing.unchecked and may_be_local)):
@@ -113,12 +114,12 @@ def image_warnings(missing_by_service: Mapping[str, MissingImage]) -> Iterator[s
     for (node_names, is_known), services in sorted(groups.items(), key=lambda group: group[0]):
         first = min(services, key=lambda service: service.name)
         names, nodes = listing(sorted(service.name for service in services), 4), listing(node_names)
-        images = listing(sorted({service.image for service in services}), 2)
+        image = "its image" if len(services) == 1 else "each one's image"
         if is_known:
-            problem = f"{names} cannot start on {nodes}: {images} is not there, and cannot be pulled."
+            problem = f"{names} cannot start on {nodes}: {image} is not there, and cannot be pulled."
         else:
-            problem = f"{names} may not start on {nodes}: {images} cannot be pulled, and they were not checked for it."
-        remedy = "To copy it there" if len(services) == 1 else "Copy each one there, as in"
+            problem = f"{names} may not start on {nodes}: {image} cannot be pulled, and may not be there."
+        remedy = "To copy it" if len(services) == 1 else "Copy each, as in"
         yield f"{problem} {remedy}: {command_line('dnet-tui copy-image', first.name)}"
 
 

@@ -134,3 +134,8 @@ def platform_fits(node: Node, platforms: tuple[str, ...]) -> bool:
 def _normalize_architecture(architecture: str) -> str:
     lower = architecture.lower()
     return _ARCHITECTURES.get(lower, lower)
+
+
+def compose_line(constraint: str) -> str:
+    """Returns the line that gives a service the same constraint in a Compose file."""
+    return f"deploy: {{placement: {{constraints: [{constraint}]}}}}"

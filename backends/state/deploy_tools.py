@@ -37,7 +37,6 @@ class Aspect(Enum):
     LABELS = "labels"
     OTHER = "other settings"
     ANY = "unknown settings"
-    DOMAINS = "domains"
     DOMAIN_PORT = "container port"
     REGISTRY = "registry"
 
@@ -49,7 +48,7 @@ class DeployTool(Value, frozen=True, kw_only=True):
     suggests: Callable[[Service | Container, Snapshot], bool] | None = None
     """Whether weaker signs point to it."""
     own_parts: str = ""
-    """Matches the names of its own services and containers, such as its proxy."""
+    """Matches the names of its own services and containers, such as its proxy, once it is recognized."""
     places: Mapping[Aspect, str] = MappingProxyType({})
     """Where its users set each aspect. A deploy overwrites these, and may overwrite others."""
     keeps: frozenset[Aspect] = frozenset()
@@ -58,6 +57,8 @@ class DeployTool(Value, frozen=True, kw_only=True):
     """Replaces ``places`` for a stack or Compose project, if users write its file."""
     pins_by_id: bool = False
     """True if a deploy replaces only the constraints on ``node.id``, and keeps the others."""
+    runs_servers: bool = False
+    """True if each of its services outside a stack is meant to keep running."""
     local_build: str = ""
     """Matches the images that it builds without a registry. ``{}`` stands for the service's name."""
     default_constraint: str = ""
@@ -86,7 +87,8 @@ def _suggests_dokploy(item: Service | Container, snapshot: Snapshot) -> bool:
         return item.labels.get("com.docker.compose.project.working_dir", "").startswith("/etc/dokploy/compose/")
     if not _RUNS_DOKPLOY.get(snapshot, (snapshot.services,), lambda: _runs_dokploy(snapshot)):
         return False
-    has_generated_name = re.search(r"-(?=[a-z]*\d)[a-z\d]{6}$", item.stack or item.name) is not None
+    # Six random characters. Those without a letter after a digit could be a word, such as ``mysql8``.
+    has_generated_name = re.search(r"-(?=\w*\d[a-z])[a-z\d]{6}$", item.stack or item.name) is not None
     has_its_files = any(mount.source.startswith("/etc/dokploy/") for mount in item.mounts)
     is_on_its_network = any(network.name == "dokploy-network" for network in relations(snapshot).networks_of(item))
     return has_generated_name or has_its_files or is_on_its_network
@@ -114,12 +116,12 @@ TOOLS = (
             Aspect.PORTS: "App Configs > Port Mapping",
             Aspect.NETWORKS: "App Configs > Service Update Override",
             Aspect.UPDATE_ORDER: "App Configs > Service Update Override",
-            Aspect.DOMAINS: "HTTP Settings",
             Aspect.DOMAIN_PORT: "HTTP Settings > Container HTTP Port",
             Aspect.REGISTRY: "Docker Registries > Default Push Registry",
         },
         keeps=frozenset({Aspect.RESOURCES, Aspect.HEALTH_CHECK, Aspect.LABELS, Aspect.OTHER}),
         pins_by_id=True,
+        runs_servers=True,
         local_build=r"img-captain-[^/]+",
     ),
     DeployTool(
@@ -144,11 +146,11 @@ TOOLS = (
             Aspect.RESOURCES: "Resources",
             Aspect.HEALTH_CHECK: "Swarm > Health check",
             Aspect.UPDATE_ORDER: "Swarm > Update config",
-            Aspect.DOMAINS: "Domains",
             Aspect.DOMAIN_PORT: "Domains > Container port",
             Aspect.REGISTRY: "Registry",
         },
         stack_place="its Compose file",
+        runs_servers=True,
         local_build=r"{}:latest",
         default_constraint="node.role==manager",
     ),

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from backends.model import Container, Service, Snapshot
-from backends.state.constraints import matching_nodes, parse_constraint
+from backends.state.constraints import compose_line, matching_nodes, parse_constraint
 from backends.state.deploy_tools import Aspect, ManagedBy, managed_by
 from backends.util.wording import listing
 
 _CONTAINER = "TaskTemplate.ContainerSpec"
-#: How the paths in a service's spec, and the flags of ``docker service update``, begin.
+#: How the paths in a service's spec, and the flags of ``docker service update``, begin. The first match counts.
 _PREFIXES = {
+    Aspect.OTHER: ("replicas-max-per-node",),
     Aspect.PLACEMENT: ("TaskTemplate.Placement.Constraints", "constraint-"),
     Aspect.REPLICAS: ("Mode.", "replicas"),
     Aspect.IMAGE: (f"{_CONTAINER}.Image", "image"),
@@ -26,7 +27,7 @@ _PREFIXES = {
     Aspect.LABELS: ("Labels", "label-"),
 }
 #: A tool adds the labels for these to the file of a stack.
-_ROUTING = (Aspect.DOMAINS, Aspect.DOMAIN_PORT, Aspect.LABELS)
+_ROUTING = (Aspect.DOMAIN_PORT, Aspect.LABELS)
 #: These leave nothing that a deploy could undo, or only accompany another change.
 _PASSING = ("TaskTemplate.ForceUpdate", "TaskTemplate.Placement.Platforms", "force", "detach")
 
@@ -34,7 +35,7 @@ _PASSING = ("TaskTemplate.ForceUpdate", "TaskTemplate.Placement.Platforms", "for
 def aspects_of(fields_or_flags: Iterable[str]) -> set[Aspect]:
     aspects = set()
     for name in fields_or_flags:
-        if not name.startswith(_PASSING) and name != "replicas-max-per-node":
+        if not name.startswith(_PASSING):
             matching = (aspect for aspect, prefixes in _PREFIXES.items() if name.startswith(prefixes))
             aspects.add(next(matching, Aspect.OTHER))
     if aspects & {Aspect.PLACEMENT, Aspect.IMAGE}:
@@ -62,39 +63,48 @@ def tool_advice(item: Service | Container, aspect: Aspect, snapshot: Snapshot, a
 
 def pin_setting(managed: ManagedBy, service: Service, pin: str, snapshot: Snapshot) -> str:
     """Returns the tool's equivalent of the constraint ``pin``, as in ``Swarm > Placement: node.hostname==w1``."""
+    place = place_of(managed, service, Aspect.PLACEMENT)
+    if service.stack and place in ("", managed.tool.stack_place):
+        return f"in its Compose file, {compose_line(pin)}"
     nodes = matching_nodes(snapshot.nodes.values(), [pin])
     value = nodes[0].id if managed.tool.pins_by_id and len(nodes) == 1 else pin
-    place = place_of(managed, service, Aspect.PLACEMENT) or "its placement constraints"
-    return f"{place}: {value}"
+    return f"{place or 'its placement constraints'}: {value}"
 
 
 def lead_in(managed: ManagedBy, names: Iterable[str]) -> str:
     """Begins a sentence whose subject is the tool's next deploy."""
     subject = listing(sorted(names), 4)
     if managed.is_own_part:
-        return f"{managed.tool.name} may set up {subject} anew, and so"
+        return f"{managed.tool.name} may recreate {subject}, which would"
     if managed.is_certain:
         return f"{managed.tool.name} manages {subject}, and its next deploy"
     return f"{managed.tool.name} probably manages {subject}. If so, its next deploy"
 
 
-def _undone(managed: ManagedBy, item: Service | Container, aspects: Collection[Aspect]) -> list[Aspect]:
+def _undone(managed: ManagedBy, item: Service | Container, aspects: Collection[Aspect], pin: str) -> list[Aspect]:
     kept = set(managed.tool.keeps)
-    if managed.tool.pins_by_id and isinstance(item, Service) and not _may_have_stored_node(item):
+    if managed.tool.pins_by_id and isinstance(item, Service) and not _may_meet_stored_node(item, pin):
         kept.add(Aspect.PLACEMENT)
     return [aspect for aspect in Aspect if aspect in aspects and aspect not in kept]
 
 
-def _may_have_stored_node(service: Service) -> bool:
-    parsed = filter(None, map(parse_constraint, service.constraints))
-    return bool(service.mounts) or any(constraint.key.lower() == "node.id" for constraint in parsed)
+def _may_meet_stored_node(service: Service, pin: str) -> bool:
+    """Whether a change of constraints may contradict the node ID that the tool has stored."""
+    if pin and _key_of(pin) not in ("node.id", "node.hostname"):
+        return False
+    return any(mount.holds_data for mount in service.mounts) or "node.id" in map(_key_of, service.constraints)
+
+
+def _key_of(constraint: str) -> str:
+    parsed = parse_constraint(constraint)
+    return parsed.key.lower() if parsed else ""
 
 
 def outcome_of(
     managed: ManagedBy, item: Service | Container, aspects: Collection[Aspect], pin: str, snapshot: Snapshot
 ) -> str:
     """Completes ``lead_in``. Empty if the tool keeps all of ``aspects``."""
-    undone = _undone(managed, item, aspects)
+    undone = _undone(managed, item, aspects, pin)
     if not undone:
         return ""
     if managed.is_own_part:

@@ -94,8 +94,9 @@ async def run_routes(connection: ConnectedCluster, args: ListCommand) -> int:
     loaded = await load_list(connection.cluster, args)
     snapshot = loaded.ctx.snapshot
     files = await read_files(connection.cluster, snapshot)
-    code = print_list(connection, args, replace(loaded, table=routes_table(lambda: files)))
-    for gap in gaps_of(snapshot, proxies(snapshot, files)):  # a filter may have hidden its row
+    table = routes_table(lambda: files, shows_gaps=not args.json)  # scripts take each record for a route
+    code = print_list(connection, args, replace(loaded, table=table))
+    for gap in gaps_of(snapshot, proxies(snapshot, files)):
         plain.print_message(redacted_text(gap.message))
     return code
 

@@ -30,6 +30,7 @@ from backends.model.container import PROJECT_LABEL, RUNNING
 from backends.model.spec import Spec, as_object, nested
 from backends.model.storage import is_generated, short_name
 from backends.model.wire import decode
+from backends.state.constraints import compose_line
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import stores_of
 from backends.state.projects import by_project, service_of
@@ -173,7 +174,7 @@ class ComposeTakeover:
         if named := sorted(source for source in kept if not is_generated(source)):
             self.facts.insert(0, ("keeps", f"the data in {listing(named, 8)}"))
         if pins := {name: pin for name, spec in sorted(specs.items()) if (pin := pinning.pin_of(spec))}:
-            line = pinning.compose_line(min(pins.values()))
+            line = compose_line(min(pins.values()))
             self.facts.append(("pins", f"{listing([*pins], 8)} to {self._node}; for the file: {line}"))
         self.facts += [
             ("retires", f"{plural(len(containers), 'container')}: kept stopped for good. Only mounts are taken over"),

@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from backends.change.predict.surroundings import is_standalone
+from backends.change.predict.surroundings import runs_standalone
 from backends.change.steps import inspect, segment
 from backends.model import Container, Kind
 from backends.model.api import Engine
@@ -38,7 +38,7 @@ class Standalone:
 async def running(engine: Engine) -> list[Standalone]:
     """Raises ``BackendError``."""
     containers = [each for each in await engine.list(Kind.CONTAINER) if isinstance(each, Container)]
-    return await named(engine, sorted(container.name for container in containers if is_standalone(container)))
+    return await named(engine, sorted(container.name for container in containers if runs_standalone(container)))
 
 
 async def named(engine: Engine, names: Iterable[str]) -> list[Standalone]:

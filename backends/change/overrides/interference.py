@@ -10,14 +10,14 @@ from collections.abc import Collection, Iterable, Iterator
 
 from backends.change.overrides.override import OverrideKind, has_override, holder, label_names, limit_of, override_of
 from backends.change.service.check import checked_service
-from backends.change.service.pinning import compose_line, constraint_for, constraints_of, unpinned, with_constraints
+from backends.change.service.pinning import constraint_for, constraints_of, unpinned, with_constraints
 from backends.change.service.stopping import is_stopped
 from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Snapshot, Task
 from backends.model.base import (
     PINNED_LABEL,
 )
 from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
-from backends.state.constraints import matching_nodes, without_stop
+from backends.state.constraints import compose_line, matching_nodes, without_stop
 from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import stores_at_risk
 from backends.state.data.writers import written_sharing

@@ -10,11 +10,12 @@ from msgspec.structs import replace as changed
 from backends.change.plan_summary import Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request, RequestSequence
-from backends.change.service.pinning import compose_line, constraints_of, with_pin
+from backends.change.service.pinning import constraints_of, with_pin
 from backends.change.service.requests import is_rollback
 from backends.change.steps import ApiCall, Compiled, Pin, Recorder, SpecChange
 from backends.model import Snapshot
 from backends.model.spec import as_object, nested
+from backends.state.constraints import compose_line
 from backends.util.wording import listing
 
 

@@ -12,10 +12,10 @@ import msgspec
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.request_paths import Interruption, Stoppage, interruption, route_warnings
 from backends.change.predict.surroundings import (
-    is_standalone,
     leaving_warnings,
     on_overlays,
     reboot_facts,
+    runs_standalone,
 )
 from backends.change.predict.tasks import displaced, moves_away, outlasts_drain
 from backends.change.steps import Compiled
@@ -261,7 +261,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot, compiled: Compiled | None =
         for id, tasks in leaving.items()
         if tasks
     ]
-    standalone = [c.name for id in ids for c in index.containers_on(id) if is_standalone(c)]
+    standalone = [c.name for id in ids for c in index.containers_on(id) if runs_standalone(c)]
     # Tasks that no other node can run come first, then those that leave data behind.
     moved.sort(key=lambda m: (not m.stranded, not m.leaves_data, bool(m.stop_only), m.service.name))
     jobs = tuple(m for m in moved if not leave and any(outlasts_drain(m.service, node) for node in nodes))

@@ -25,7 +25,7 @@ _OWN = "dnet-tui-"
 _RUNNING = "/containers/json"
 
 
-def is_standalone(container: Container) -> bool:
+def runs_standalone(container: Container) -> bool:
     """True if it runs, and belongs neither to a service nor to dnet-tui."""
     is_ours = HELPER in container.labels or container.name.startswith(_OWN)
     return container.state == "running" and not container.service_id and not is_ours
@@ -41,7 +41,7 @@ async def read_surroundings(node_ids: Collection[str], inspector: Inspector) -> 
         container
         for (node_id, _), rows in listings.items()
         for container in wire_container.containers(json.encode(rows or []), node_id, time.time())
-        if is_standalone(container)
+        if runs_standalone(container)
     ]
     read = {node_id for node_id, _ in listings}
     inspector.snapshot = _with_containers(inspector.snapshot, running, read)
@@ -64,7 +64,9 @@ def _details_path(container: Container) -> str:
 
 def _with_containers(snapshot: Snapshot, running: Iterable[Container], node_ids: Collection[str]) -> Snapshot:
     kept = {
-        id: each for id, each in snapshot.containers.items() if each.node_id not in node_ids or not is_standalone(each)
+        id: each
+        for id, each in snapshot.containers.items()
+        if each.node_id not in node_ids or not runs_standalone(each)
     }
     return replace(snapshot, containers=kept | {each.id: each for each in running})
 
@@ -101,7 +103,7 @@ def on_overlays(surroundings: Surroundings, snapshot: Snapshot) -> list[Containe
 
 def leaving_warnings(surroundings: Surroundings, snapshot: Snapshot) -> Iterator[str]:
     if names := [container.name for container in on_overlays(surroundings, snapshot)]:
-        yield f"Cuts the standalone {listing(names, 8)} off the overlay networks, also after a restart."
+        yield f"These standalone containers lose their overlay networks for good: {listing(names, 8)}."
 
 
 def reboot_facts(surroundings: Surroundings, snapshot: Snapshot) -> Iterator[tuple[str, str]]:

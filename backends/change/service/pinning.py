@@ -112,11 +112,6 @@ def names_node(constraint: str) -> bool:
     return parsed is not None and parsed.key.lower() in ("node.hostname", "node.id")
 
 
-def compose_line(constraint: str) -> str:
-    """Returns the line that gives a service the same constraint in a Compose file."""
-    return f"deploy: {{placement: {{constraints: [{constraint}]}}}}"
-
-
 def with_constraints(spec: Spec, constraints: Iterable[str]) -> Spec:
     result = copy.deepcopy(spec)
     set_constraints(result, list(constraints))

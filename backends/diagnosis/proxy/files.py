@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import posixpath
 import tarfile
@@ -18,6 +19,8 @@ _MAX_FILE = 4 << 20
 #: Bytes of a directory, including the files that are passed over, such as a log.
 _MAX_FOLDER = 64 << 20
 _MAX_LINKS = 50
+#: Seconds to wait for a node that is not connected yet.
+_CONNECT_TIMEOUT = 2.0
 
 
 class FileNotRead(LookupError):
@@ -33,7 +36,7 @@ def containers_of(snapshot: Snapshot, key: Key) -> list[tuple[str, str]]:
 
 
 class ProxyFileReader:
-    """Its methods raise ``FileNotRead``, ``BackendError``, ``ValueError`` and ``TarError``."""
+    """Its methods raise ``FileNotRead``, ``BackendError``, ``TimeoutError``, ``ValueError`` and ``TarError``."""
 
     def __init__(self, cluster: Cluster, snapshot: Snapshot, key: Key) -> None:
         self._cluster, self._snapshot, self._key = cluster, snapshot, key
@@ -82,7 +85,8 @@ class ProxyFileReader:
         if not containers:
             raise FileNotRead("the proxy has no running task")
         node_id, id = min(containers, key=lambda pair: pair[0] != self._snapshot.node_id)
-        return await self._cluster.engine_at(node_id), id
+        async with asyncio.timeout(_CONNECT_TIMEOUT):
+            return await self._cluster.engine_at(node_id), id
 
 
 @dataclass(slots=True)

@@ -21,8 +21,8 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe.responses import ContainerNetState
 from backends.util.errors import BackendError
 
-#: Seconds for each read, and for that of a directory.
-_TIMEOUT, _FOLDER_TIMEOUT = 2.0, 5.0
+#: Seconds for a probe, and for reading a file or directory from an engine, which may be busy.
+_PROBE_TIMEOUT, _READ_TIMEOUT = 2.0, 15.0
 
 
 async def read_files(cluster: Cluster, snapshot: Snapshot | None = None) -> FilesByProxy:
@@ -58,7 +58,7 @@ def _noting(unread: list[str], subject: str) -> Iterator[None]:
 async def _static_file(proxy: ReverseProxy, reader: ProxyFileReader) -> ProxyFiles:
     unread: list[str] = []
     with _noting(unread, "its static configuration"):
-        async with asyncio.timeout(_TIMEOUT):
+        async with asyncio.timeout(_READ_TIMEOUT):
             for path in sorted(proxy.files, key=lambda path: not reader.is_from_swarm(path)):
                 if (text := await reader.text(path)) is not None:
                     return ProxyFiles(static=(path, text))
@@ -76,11 +76,11 @@ async def _with_routes(known: ProxyFiles, proxy: ReverseProxy, reader: ProxyFile
             continue
         paths += [each for each in reader.from_swarm_in(path) if each.lower().endswith(suffixes)]
         with _noting(unread, path):
-            async with asyncio.timeout(_FOLDER_TIMEOUT):
+            async with asyncio.timeout(_READ_TIMEOUT):
                 texts |= await reader.folder(path, suffixes)
     for path in paths:
         with _noting(unread, path):
-            async with asyncio.timeout(_TIMEOUT):
+            async with asyncio.timeout(_READ_TIMEOUT):
                 text = await reader.text(path)
             if text is None:
                 raise FileNotRead("it does not exist")
@@ -92,12 +92,12 @@ async def _with_routes(known: ProxyFiles, proxy: ReverseProxy, reader: ProxyFile
 def parse_route_files(kind: str, texts: dict[str, str]) -> tuple[dict[str, Any], list[str]]:
     """Returns the documents by path, in the order in which the proxy loads them, and why others are missing."""
     documents: dict[str, Any] = {}
-    problems = []
+    problems: list[str] = []
     for path, text in sorted(texts.items()):
         try:
             if kind == NGINX:
                 documents[path] = nginx.parse_configuration(text)
-                problems += [f"the included {name} was not read" for name in nginx.other_includes(documents[path])]
+                problems += nginx.unread_parts(path, documents[path])
             else:
                 documents[path] = traefik_files.parse_document(path, text)
                 problems += [f"{path} is a Go template"] if traefik_files.has_template(text) else []
@@ -121,7 +121,7 @@ async def read_listeners(
 
     async def read(key: Key) -> None:
         for node_id, id in [one for one in containers_of(cluster.snapshot, key) if one[0] in nodes][:1]:
-            state = await cluster.inside.request(node_id, ContainerNetState, "container", timeout=_TIMEOUT, at=id)
+            state = await cluster.inside.request(node_id, ContainerNetState, "container", timeout=_PROBE_TIMEOUT, at=id)
             if state is not None and state.seconds >= min_age:
                 sockets = [one for one in state.sockets if (one.state, one.protocol) == ("listening", "tcp")]
                 public = {one.port for one in sockets if not one.local.startswith("127.") and one.local != "::1"}

@@ -50,7 +50,9 @@ def file_sources(proxy: ReverseProxy) -> Iterator[LabelSource]:
                 seen.add((kind, name))
                 token = str(len(seen))  # unlike in a label, a name may have dots
                 labels.spelling[token] = str(name)
-                labels.values.update(islice(_options(f"http.{kind}.{token}", options), _MAX_OPTIONS))
+                values = dict(islice(_options(f"http.{kind}.{token}", options), _MAX_OPTIONS))
+                if not any("{{" in value for value in values.values()):  # a template is reported as not read
+                    labels.values.update(values)
         yield LabelSource(file_owner(proxy, path), labels, swarm=False, is_file=True)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.change.service.pinning import compose_line, constraint_for
+from backends.change.service.pinning import constraint_for
 from backends.change.service.returning import accept_commands, return_commands
 from backends.diagnosis.faults.lasting import overwrite_notes
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
@@ -12,6 +12,7 @@ from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.diagnosis import Diagnosis, Explanation, joined_advice
 from backends.model import Snapshot
 from backends.model.storage import DISPOSABLE_LABEL, SHARED_LABEL
+from backends.state.constraints import compose_line
 from backends.state.data.problems import DataProblem
 from backends.state.data.stores import is_pinned_to
 from backends.state.deploy_tools import managed_by

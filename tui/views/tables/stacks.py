@@ -32,8 +32,8 @@ from tui.views.tables.unconnected import unconnected_summary
 type Row = Stack | Project
 type Reader[R, T] = Callable[[R, RenderContext], T]
 
-#: (service label, tool that sets it). Used to tell which tool deployed a stack.
-_DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), (PROJECT_LABEL, "docker compose"))
+#: (service label, docker command that sets it).
+_DOCKER_COMMANDS = (("com.docker.stack.image", "docker stack deploy"), (PROJECT_LABEL, "docker compose"))
 
 
 def _either[T](of_stack: Reader[Stack, T], of_project: Reader[Project, T]) -> Reader[Row, T]:
@@ -93,7 +93,7 @@ def _members(row: Row, ctx: RenderContext) -> Sequence[Service | Container]:
 
 def _deployed_by(row: Row, ctx: RenderContext) -> str:
     labels = [key for member in _members(row, ctx) for key in member.labels]
-    return next((tool for label, tool in _DEPLOY_TOOLS if label in labels), "")
+    return next((tool for label, tool in _DOCKER_COMMANDS if label in labels), "")
 
 
 def _managed_by(row: Row, ctx: RenderContext) -> str:

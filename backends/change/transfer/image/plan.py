@@ -26,6 +26,7 @@ from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes, platform_fits, without_stop
+from backends.state.deploy_tools import is_local_build, managed_by
 from backends.state.relations import relations
 from backends.util.quoting import command_line
 from backends.util.wording import listing, short_image, size
@@ -60,6 +61,10 @@ async def draft(request: CopyImage, inspector: Inspector, cluster: Cluster, env:
     source = _source(holders, named, preferred, snapshot)
     image = holders[source]
 
+    if silent := [node.name for node in nodes if node.id not in images and (named or node.availability == "active")]:
+        raise refuse(
+            f"{listing(silent)} could not be asked for {reference}", "NODE", "try again, or name the other nodes"
+        )
     warnings = list(not_checked((node.name, f"image {reference}") for node in nodes if node.id not in images))
     lacking = [node for node in nodes if node.id in images and build_of(images[node.id]) != build_of(image)]
     platform = f"{image.get('Os')}/{image.get('Architecture')}"
@@ -100,12 +105,19 @@ def _wanted_nodes(request: CopyImage, service: Service | None, snapshot: Snapsho
 async def _spare_image(inspector: Inspector) -> str:
     """Returns an image for the relay task on a node that has run nothing yet, and cannot pull the one to be copied.
 
-    That is the smallest of the services' official images, since those need no login.
+    That is the smallest of the services' official images, since those need no login. Deploy tools set no digest in a
+    spec, so the local copy must show that it was pulled.
     """
+    snapshot = inspector.snapshot
     sizes = {}
-    for image in {service.image for service in inspector.snapshot.services.values()}:
-        if "@" in image and name_and_tag(image)[0].startswith("docker.io/library/"):
-            sizes[image] = nested(await inspector.read(inspect_path("images", image)), "Size") or float("inf")
+    for service in snapshot.services.values():
+        image, managed = service.image, managed_by(service, snapshot)
+        is_build = managed is not None and is_local_build(image, service, managed)
+        if is_build or not name_and_tag(image)[0].startswith("docker.io/library/"):
+            continue
+        local = await inspector.read(inspect_path("images", image))
+        if "@" in image or (managed is not None and nested(local, "RepoDigests")):
+            sizes[image] = nested(local, "Size") or float("inf")
     return min(sorted(sizes), key=sizes.__getitem__, default="")
 
 
@@ -179,9 +191,9 @@ def summary(request: CopyImage, snapshot: Snapshot, compiled: Compiled | None) -
     title = f"Copy the image {'of ' * bool(service)}{request.name}"
     state = compiled.state(ImageCopyState) if compiled else None
     if state is None:
-        which = "that can run it" if not request.nodes else "named"
+        which = "named" if request.nodes else "suitable"
         advice = retry_advice(service, relations(snapshot).tasks_of(service.id), snapshot) if service else ""
-        unchanged = f"No node {which} lacks the image; nothing changes. {advice}".strip()
+        unchanged = f"No {which} node lacks the image; nothing changes. {advice}".strip()
         return PlanSummary(title, (unchanged,) if compiled else ())
     names = listing([snapshot.node_name(id) for id in state.targets], len(state.targets))
     build = f"{_short_id(state.image_id)}, {size(state.size)} to transfer"

@@ -28,11 +28,12 @@ def tool_warnings(services: Iterable[Service], node: Node, pin: str, snapshot: S
         yield f"{lead_in(managed, [service.name])} could {harm} to the old copy. {advice}"
 
 
-def tool_settings(services: Iterable[Service], node: Node, pin: str, snapshot: Snapshot) -> list[tuple[str, str]]:
-    """Returns the name of each tool, with the setting that makes the move last."""
-    overwritten = _overwritten(services, node, snapshot)
-    settings = ((managed.tool.name, pin_setting(managed, service, pin, snapshot)) for service, managed in overwritten)
-    return list(dict.fromkeys(settings))
+def tool_steps(services: Iterable[Service], node: Node, pin: str, snapshot: Snapshot) -> tuple[str, ...]:
+    steps = (
+        f"Change it in {managed.tool.name} too, before its next deploy ({pin_setting(managed, service, pin, snapshot)})"
+        for service, managed in _overwritten(services, node, snapshot)
+    )
+    return tuple(dict.fromkeys(steps))
 
 
 def is_replaced_by_pin(constraint: str, service: Service, snapshot: Snapshot) -> bool:

@@ -46,6 +46,7 @@ from backends.model.storage import is_shared
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import Measurement, estimate_seconds, obstacle
+from backends.state.constraints import compose_line
 from backends.state.data.current import copies_to_read
 from backends.state.data.stores import store, stores_of
 from backends.state.fresh_tasks import fetch_tasks
@@ -95,7 +96,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         destination_name=node.name,
         pin=pin,
         seconds=seconds + _RESTART,
-        tool_settings=dict(consent.tool_settings(services, node, pin, inspector.snapshot)),
+        tool_steps=consent.tool_steps(services, node, pin, inspector.snapshot),
     )
 
     _check_staying_can_return(state, inspector.snapshot)
@@ -276,11 +277,11 @@ def _one_shot_warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
 
 
 def _compose_warnings(state: MoveState, movers: Sequence[Service]) -> Iterator[str]:
-    has_own_file = not state.tool_settings
+    has_own_file = not state.tool_steps
     if has_own_file and (names := [service.name for service in movers if service.stack]):
         yield (
             f"A docker stack deploy, meanwhile or later, could start {listing(names, 8)} without the current data. "
-            f"This line in the Compose file prevents that: {pinning.compose_line(state.pin)}"
+            f"This line in the Compose file prevents that: {compose_line(state.pin)}"
         )
     for name, old in state.placements.items():
         if dropped := [text for text in old.dropped if text != old.pin]:
@@ -316,8 +317,8 @@ def _facts(state: MoveState, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
         yield "on error", "it can only be finished once the copy is replaced"
     else:
         yield "on error", "returns to the source"
-    if not state.tool_settings:
-        yield "Compose", pinning.compose_line(state.pin)
+    if not state.tool_steps:
+        yield "Compose", compose_line(state.pin)
 
 
 def _not_copied(state: MoveState, snapshot: Snapshot) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from backends.change.procedure_state import ProcedureState
@@ -54,8 +54,8 @@ class MoveState(ProcedureState):
     pin: str
     seconds: float = 0.0
     """Estimated downtime."""
-    tool_settings: dict[str, str] = field(default_factory=dict)
-    """What the user must set in each deploy tool that would undo the move."""
+    tool_steps: tuple[str, ...] = ()
+    """What the user must do in the deploy tools that would undo the move, as sentences."""
     installed: bool = False
     """True once a copy may have been put in place."""
     started: bool = False

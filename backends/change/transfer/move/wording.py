@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from backends.change.service.pinning import compose_line
 from backends.change.transfer.move.state import MoveState
 from backends.model import Snapshot
+from backends.state.constraints import compose_line
 from backends.util.wording import listing, size
 
 
@@ -12,10 +12,8 @@ def moved(state: MoveState, snapshot: Snapshot) -> str:
     text = f"{listing([*state.placements])} moved to {state.destination_name}"
     if sources := sorted({snapshot.node_name(store.source) for store in state.copied}):
         text += f" with {size(sum(store.size for store in state.copied))}; the old copy stays on {listing(sources)}"
-    for tool, setting in state.tool_settings.items():
-        text += f". Change it in {tool} too, before its next deploy ({setting})"
-    if state.tool_settings:
-        return text
+    if state.tool_steps:
+        return ". ".join((text, *state.tool_steps))
     return f"{text}. For the Compose file: {compose_line(state.pin)}"
 
 

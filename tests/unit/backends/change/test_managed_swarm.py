@@ -48,7 +48,8 @@ def constraints(swarm, name="db"):
     [
         ("docker service scale web=2", "undoes this. Change it there too (Replicas)."),
         ("docker service update --env-add A=1 --publish-add 81:80 web", "(Environment; Ports)."),
-        ("docker service rm web", "may bring it back. Delete it there too."),
+        ("docker service update --constraint-add node.role==worker web", "(Swarm > Placement: node.role==worker)."),
+        ("docker service rm web", "may undo the removal. Repeat it there."),
     ],
 )
 async def test_a_plan_says_what_the_tool_overwrites(swarm, line, expected):
@@ -71,6 +72,11 @@ async def test_a_move_that_the_tool_would_undo_needs_consent(swarm, line):
     assert swarm.nodes() == [OTHER]
     assert f"node.hostname=={OTHER}" in result.text
     assert "Compose" not in result.text
+
+
+async def test_a_stack_s_tool_gets_the_line_for_its_file(swarm):
+    await swarm.create_db("-l com.docker.stack.namespace=s -l dnet-tui.managed-by=CI")
+    assert "deploy: {placement: {constraints:" in await swarm.refusal(f"move db {OTHER}")
 
 
 async def test_caprover_gets_the_node_s_id(swarm):
@@ -157,6 +163,12 @@ async def test_a_service_waits_for_the_only_node_with_its_image(swarm):
     assert swarm.nodes("web") == []
     await swarm.do(f"activate {HOME}")
     assert swarm.nodes("web") == [HOME]
+
+
+async def test_a_paused_node_still_holds_the_image(swarm):
+    await create_built(swarm, HOME)
+    swarm.set_node(HOME, Availability="pause")
+    assert (await rows(swarm, f"drain {HOME}"))["web"].after == "waits for node"
 
 
 async def test_the_user_s_choice_wins_over_a_missing_image(swarm):

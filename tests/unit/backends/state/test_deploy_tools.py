@@ -41,6 +41,7 @@ def service(name="web", **fields):
         (service(**DOKPLOY), (), "Dokploy"),
         (service(**ON_ITS_NETWORK), (PANEL,), "probably Dokploy"),
         (service("shop-k3x9qa"), (PANEL,), "probably Dokploy"),
+        (service("db-mysql8"), (PANEL,), ""),
         (service("shop-worker"), (PANEL,), ""),
         (service("shop-k3x9qa", **ON_ITS_NETWORK), (), ""),
         (service(labels={"dnet-tui.managed-by": "none"}, **ON_ITS_NETWORK), (PANEL,), ""),
@@ -71,6 +72,7 @@ def test_the_setting_beats_a_guess_but_not_a_tool_s_label():
         (CAPROVER, "--limit-memory 1G", ""),
         (CAPROVER, "--constraint-add node.hostname==w1", ""),
         (CAPROVER | VOLUME, "--constraint-add node.hostname==w1", "(App Configs > Node ID: id-w1)."),
+        (CAPROVER | VOLUME, "--constraint-add node.platform.os==linux", ""),
         (DOKPLOY, "--constraint-add node.hostname==w1", "(Swarm > Placement: node.hostname==w1)."),
         (DOKPLOY, "--limit-memory 1G", "undoes this. Change it there too (Resources)."),
         (DOKPLOY, "--force", ""),
@@ -91,5 +93,5 @@ def test_a_fix_says_where_to_make_it_last(fields, flags, expected):
 def test_a_tool_s_own_service_is_not_sent_to_its_forms():
     fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update --env-add A=1", "captain-nginx")
     assert keeping_data(fix, swarm(service("captain-nginx", **CAPROVER))).warning == (
-        "CapRover may set up captain-nginx anew, and so undo this."
+        "CapRover may recreate captain-nginx, which would undo this."
     )

@@ -135,8 +135,7 @@ def _state_cell(row: RouteRow, ctx: RenderContext) -> Line:
 
 
 _FIELDS = {
-    "host": "`?` in a row that stands for routes that could not be read; `message` says why",
-    "path url service target_port proxy router state reason": "",
+    "host path url service target_port proxy router state reason": "",
     "file": "The proxy's file that defines the route; empty if labels do",
     "cause message fix": "Of the route's first problem, as in `doctor`",
 }
@@ -156,7 +155,7 @@ def _record(row: RouteRow, ctx: RenderContext) -> Record:
         "state": row.state,
         "reason": row.reason,
         "cause": fault.cause.value if fault is not None else "",
-        "message": fault.message if fault is not None else row.gap,
+        "message": fault.message if fault is not None else "",
         "fix": str(fault.fix) if fault is not None else "",
     }
 
@@ -192,7 +191,7 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     return sheet.detail(redacted_text(row.place), compact, command_line("dnet-tui trace", row.url) if row.url else "")
 
 
-def routes_table(files: Callable[[], FilesByProxy]) -> TableSpec[RouteRow]:
+def routes_table(files: Callable[[], FilesByProxy], *, shows_gaps: bool = True) -> TableSpec[RouteRow]:
     """Returns the definition of the table of reverse proxy routes.
 
     ``files`` returns the proxies' configuration files that have been read so far.
@@ -200,7 +199,7 @@ def routes_table(files: Callable[[], FilesByProxy]) -> TableSpec[RouteRow]:
     return TableSpec(
         id="routes",
         title="Routes",
-        rows=lambda snapshot, _: _rows(snapshot, files()),
+        rows=lambda snapshot, _: (row for row in _rows(snapshot, files()) if shows_gaps or not row.gap),
         key=lambda r: Key(
             Kind.ENGINE, f"route/{r.route.proxy.name}/{r.route.owner.key.id}/{r.route.name}/{r.url}/{r.place}/{r.gap}"
         ),

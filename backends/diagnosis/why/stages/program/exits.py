@@ -14,7 +14,7 @@ from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation, joined_advice
 from backends.diagnosis.why.stages.program.configs import editing, places_of
 from backends.state.daemons import DAEMON_COMMANDS
-from backends.state.deploy_tools import Aspect, managed_by
+from backends.state.deploy_tools import managed_by
 from backends.util import quoting
 from backends.util.redaction.patterns import redacted_arguments
 from backends.util.wording import short_image
@@ -94,7 +94,7 @@ def finished(case: Case) -> Explanation | None:
     advice = "The fix is for a one-off command. A server must stay in the foreground, and a shell needs --tty."
     evidence = (f"The command is: {quoting.join(redacted_arguments(words))}",) if words else ()
     managed = managed_by(case.service, case.snapshot) if case.in_swarm and not case.service.stack else None
-    if managed is not None and Aspect.DOMAINS in managed.tool.places:  # its apps are servers
+    if managed is not None and managed.tool.runs_servers:
         advice = f"An app of {managed.tool.name} must keep running in the foreground. Correct its command, and deploy."
         return Explanation(Cause.FINISHES, message, evidence, advice=advice)
     # The CLI would wait for a running task, and Swarm would pause the update when the task ends.

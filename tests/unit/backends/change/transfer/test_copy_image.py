@@ -64,6 +64,16 @@ async def test_an_image_goes_to_all_ready_nodes_and_leaves_no_container(swarm):
     assert not (await swarm.plan("copy-image app")).changes
 
 
+async def test_a_node_that_does_not_answer_is_no_success(swarm, monkeypatch):
+    async def look_up(*arguments, real=plan._look_up):
+        images = await real(*arguments)
+        return {id: image for id, image in images.items() if id != swarm.world.hosts[OTHER].node_id}
+
+    build(swarm, MANAGER)
+    monkeypatch.setattr(plan, "_look_up", look_up)
+    assert f"{OTHER} could not be asked" in await swarm.refusal(f"copy-image app {OTHER}")
+
+
 async def test_a_service_s_constraints_choose_the_nodes_and_nothing_restarts(swarm):
     build(swarm, MANAGER)
     await create_app(swarm, f"--constraint node.hostname=={HOME}")

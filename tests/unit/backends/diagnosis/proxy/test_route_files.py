@@ -138,6 +138,9 @@ def test_the_first_of_two_routers_with_one_name_counts():
         (PROXY, "{{ range $i := until 3 }}\nhunter2: 1\n{{ end }}", "is a Go template"),
         (CAPTAIN, "server { hunter2 }", "has an unexpected } in line 1"),
         (CAPTAIN, "server { listen 80;", "ends in the middle"),
+        (CAPTAIN, "server { location / { grpc_pass a:1; } }", "grpc_pass in /a.yml is not followed"),
+        (CAPTAIN, "server { location / { if ($a) { proxy_pass http://a; } } }", "a nested if"),
+        (CAPTAIN, "server { location / { location /a { proxy_pass http://a; } } }", "a nested location"),
         (CAPTAIN, "include /more/*.conf;", "the included /more/*.conf was not read"),
     ],
 )
@@ -181,6 +184,33 @@ def test_caprover_s_servers_become_routes():
     assert gaps == []
     assert chosen_route(routes, RoutedRequest("blog.test", "/a", "", True, 443)).middlewares == ("auth_basic",)
     assert chosen_route(routes, RoutedRequest("other.test", "/", "", False, 80)) is None
+
+
+CUSTOM = """
+upstream pool { server web:3000; }
+server {
+    server_name a.test .b.test;
+    location / { proxy_pass http://pool; }
+    location ~ /x { proxy_pass http://web:1; }
+    location ~ /x/long { proxy_pass http://web:2; }
+}
+server { server_name *.c.test; location ^~ /a { proxy_pass http://web:3; } location /a/b { proxy_pass http://web:4; } }
+server { server_name _; location / { proxy_pass http://web:5; } }
+"""
+
+
+@pytest.mark.parametrize(
+    ("host", "path", "port"),
+    [("a.test", "/", 3000), ("b.test", "/x/long", 1), ("x.y.c.test", "/a/b", 4), ("x.c.test", "/a", 3), ("z", "/", 5)],
+)
+def test_a_custom_template_is_matched_as_nginx_does(host, path, port):
+    routes, gaps = read(CAPTAIN, {"/captain.conf": CUSTOM}, service("web"))
+    assert (chosen_route(routes, RoutedRequest(host, path, "", False, 80)).port, gaps) == (port, [])
+
+
+def test_a_router_with_a_template_is_not_listed():
+    routes, (gap,) = read(PROXY, {"/a.yml": YAML.replace("shop.test", "{{ env `HOST` }}")}, service("web"))
+    assert (routes, gap.summary) == ([], "some files not read")
 
 
 def test_deep_nesting_is_refused():
