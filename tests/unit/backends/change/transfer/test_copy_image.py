@@ -251,3 +251,12 @@ async def test_the_relay_task_falls_back_on_the_smallest_official_image(swarm):
         await swarm.create(name.rpartition("/")[2], "--no-resolve-image", image=f"{name}:1@{DIGEST}")
     state = (await swarm.plan("copy-image app")).compiled.state(plan.ImageCopyState)
     assert state.spare_image == f"redis:1@{DIGEST}"
+
+
+async def test_a_deploy_tool_s_pulled_image_serves_the_relay_task_but_not_its_build(swarm):
+    build(swarm, MANAGER, RepoDigests=[f"app@{DIGEST}"])
+    add_image(swarm.world, swarm.world.hosts[MANAGER], "postgres:16", mebibytes=4000)
+    flags = "--container-label dokploy.application.id=a"
+    await create_app(swarm, flags)
+    await swarm.create("db", f"--no-resolve-image {flags}", image="postgres:16")
+    assert (await swarm.plan("copy-image app")).compiled.state(plan.ImageCopyState).spare_image == "postgres:16"
