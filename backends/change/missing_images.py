@@ -135,10 +135,16 @@ async def with_missing_images(compiled: Compiled, inspector: Inspector) -> Compi
     missing = await missing_images(unreported, inspector)
     rejections = [
         PredictedEffect(
-            Action.REJECT, "image", each.service.image, node=node, owner=each.service.name, certain=False, advisory=True
+            Action.REJECT,
+            "image",
+            each.service.image,
+            node=node,
+            owner=each.service.name,
+            certain=node in each.lacking,
+            advisory=True,
         )
         for each in missing.values()
-        for node in each.lacking
+        for node in (*each.lacking, *each.unchecked)
     ]
     last = max(index for index, step in enumerate(compiled.steps) if step.effects)
     steps = list(compiled.steps)

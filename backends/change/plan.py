@@ -368,7 +368,9 @@ def preview(
     has_table = description.drain is not None or bool(description.rows)
     cautions = (*description.cautions, *(text for pair in pairs for text in unregistered_aliases(*pair, snapshot)))
     if compiled is not None and compiled.procedure is None:  # a procedure restores the specs, or words this itself
-        cautions = (*overwrite_warnings(compiled, snapshot), *cautions)
+        overwrites = tuple(overwrite_warnings(compiled, snapshot))
+        cautions = (*overwrites, *cautions)
+        description = replace(description, is_overwritten=bool(overwrites))
     description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
     return Plan.of(
         with_warnings(description, effects, moves=not has_table, from_file=isinstance(request, StackDeploy)),

@@ -160,6 +160,8 @@ class PlanSummary:
     """The sentences, cautions and facts that a confirmation shows only on request, mostly as its table repeats them."""
     losses: tuple[str, ...] = ()
     """Warnings that describe a loss. ``preview`` adds those of the predicted effects."""
+    is_overwritten: bool = False
+    """True if a deploy tool will undo the change. The UI then asks first, however low the risk."""
     script_flags: tuple[str, ...] = ()
     """What a shell's command line needs for the same plan, in place of a question that the UI asks."""
 

@@ -14,6 +14,8 @@ class RequestPath(Value, frozen=True, kw_only=True):
     """The host and path, such as ``shop.example.com/api``."""
     proxy: Key
     backend: Key | None = None
+    port: int = 0
+    """The backend's port, if one of the proxy's files names it."""
 
 
 class Routing(Value, frozen=True, kw_only=True):

@@ -15,6 +15,7 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import login_may_differ
 from backends.model import Service, Snapshot
 from backends.model.base import SINGLETON_LABEL
+from backends.state.deploy_tools import managed_by
 from backends.state.relations import relations
 from backends.util.wording import listing
 
@@ -66,12 +67,14 @@ def _outage_warnings(handlings: Collection[Handling]) -> Iterator[str]:
 
 
 def _dependency_warnings(handlings: Collection[Handling], snapshot: Snapshot) -> Iterator[str]:
-    down = {handling.service.id: handling.service for handling in handlings if handling.stays_down}
-    running = [service for service in snapshot.services.values() if service.running and service.id not in down]
+    staying_down = [handling.service for handling in handlings if handling.stays_down]
+    down_ids = {service.id for service in staying_down}
+    down = [service for service in staying_down if not _is_part_of_tool(service, snapshot)]
+    running = [service for service in snapshot.services.values() if service.running and service.id not in down_ids]
     needed = set[str]()
     users = set[str]()
     for service in running:
-        for other in down.values():
+        for other in down:
             is_near = shares_network(service, other) or likely_needs(service, other, snapshot)
             if is_near or other.ports:
                 needed.add(other.name)
@@ -80,6 +83,12 @@ def _dependency_warnings(handlings: Collection[Handling], snapshot: Snapshot) ->
     if needed:
         suspects = f", possibly {listing(sorted(users), 4)}" if users else ""
         yield f"Services that need {listing(sorted(needed), 4)} will be down too{suspects}. The drain still completes."
+
+
+def _is_part_of_tool(service: Service, snapshot: Snapshot) -> bool:
+    """The apps share a network with their tool, but need only its proxy, whose routes have their own warning."""
+    managed = managed_by(service, snapshot)
+    return managed is not None and managed.is_own_part
 
 
 async def _deploy_warnings(handlings: Collection[Handling], inspector: Inspector) -> list[str]:

@@ -123,8 +123,8 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     calls = [call for node in nodes for call in await _steps(request, state, node, by_node[node.id], inspector)]
     calls = await planning.with_lost_rollbacks(calls, _may_be_written(handlings, node_ids), inspector)
     warnings = (
-        *_node_warnings(state, snapshot, own_node),
         *route_warnings(consequences.surroundings.routing, stoppages, inspector.snapshot),
+        *_node_warnings(state, snapshot, own_node),
         *_standalone_warnings(work, consequences.surroundings),
         *consequences.image_warnings(handlings),
         *await emptying_warnings(handlings, inspector),

@@ -256,6 +256,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot, compiled: Compiled | None =
     load = Counter(task.node_id for task in without.tasks.values() if not task.is_over)
     effects, surroundings = (compiled.effects, compiled.surroundings) if compiled else ((), None)
     rejections = [effect for effect in effects if effect.action is Action.REJECT]
+    rejections = [effect for effect in rejections if effect.certain or effect.kind != "image"]
     moved = [
         _displaced_tasks(snapshot.services[id], tasks, ids, index, without, load, rejections)
         for id, tasks in leaving.items()

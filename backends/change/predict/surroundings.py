@@ -108,10 +108,10 @@ def leaving_warnings(surroundings: Surroundings, snapshot: Snapshot) -> Iterator
 
 def reboot_facts(surroundings: Surroundings, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
     """For a plan that leaves the containers running, but usually comes before a reboot."""
+    stoppage = Stoppage(down={each.container.key for each in surroundings.containers})
+    yield from (("if rebooted", text) for text in route_warnings(surroundings.routing, [stoppage], snapshot))
     for fate in AfterReboot:
         if names := [each.container.name for each in surroundings.containers if each.after_reboot is fate]:
             yield "if rebooted", f"{listing(names, 8)}: {fate.outcome} ({fate.reason})"
-    stoppage = Stoppage(down={each.container.key for each in surroundings.containers})
-    yield from (("if rebooted", text) for text in route_warnings(surroundings.routing, [stoppage], snapshot))
     if surroundings.unread:
         yield "unknown", f"the standalone containers on {listing(surroundings.unread)}, which could not be read"

@@ -156,7 +156,7 @@ def wrong_port(snapshot: Snapshot, route: ProxyRoute, listening: Mapping[int, bo
         message,
         hint,
         advice,
-        fix=fix,
+        fix=fix or NO_FIX.warned(advice),
         effect=RouteEffect.UNREACHABLE,
         item=f"{route.proxy.name}:{route.port}",
     )

@@ -22,6 +22,7 @@ async def read_routing(cluster: Cluster, snapshot: Snapshot) -> Routing:
             place=redacted_text(f"{host or '*'}{path}"),
             proxy=route.proxy.workload.key,
             backend=route.backend.key if route.backend else None,
+            port=route.port if route.is_from_file else 0,
         )
         for route in intended(routes_of(snapshot, running, {}))
         if _is_served(route)

@@ -190,7 +190,7 @@ class ServiceCause(StrEnum):
     IMAGE_ONLY_LOCAL = ServiceCauseSpec(
         "image-only-local",
         TaskStage.IMAGE,
-        "`No such image` on some nodes.",
+        "`No such image` on some nodes, or an older build of a deploy tool runs there.",
         "Another node has the image, and the registry lookup fails.",
         "Copies the image with `dnet-tui copy-image`, and says how to avoid that after each build.",
     )

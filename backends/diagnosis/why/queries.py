@@ -75,6 +75,20 @@ class InspectQuery(Query[dict[str, Any]]):
 
 
 @dataclass(frozen=True)
+class RoutedPortsQuery(Query[dict[int, str]]):
+    """The ports of a service that the proxies' files name, each with a host that leads to it."""
+
+    service_id: str
+
+    subject = "its routes"
+
+    async def fetch(self, cluster: Cluster) -> dict[int, str]:
+        paths = (await cluster.read_routing(cluster.snapshot)).paths
+        own = [path for path in paths if path.port and path.backend == Key(Kind.SERVICE, self.service_id)]
+        return {path.port: path.place for path in reversed(own)}
+
+
+@dataclass(frozen=True)
 class LogQuery(Query[tuple[str, ...]]):
     """The last lines of a task's or container's log."""
 

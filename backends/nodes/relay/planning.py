@@ -44,13 +44,19 @@ class RouteFailed(RelayFailed):
         super().__init__("cannot reach the manager", hint, detail=detail)
 
 
+_NEEDS_IMAGE = (
+    "In ~/.config/dnet-tui/config.toml, set relay_image to a small image that the node has or can pull, "
+    'as in relay_image = "alpine".'
+)
+
+
 class ImageMissing(RelayFailed):
     """Raised if a node lacks, and cannot pull, the image of its relay task."""
 
     def __init__(self, image: str) -> None:
         super().__init__(
             "lacks the image",
-            "In config.toml, set relay_image to an image that the node has or can pull.",
+            _NEEDS_IMAGE,
             detail=image,
         )
 
@@ -83,8 +89,7 @@ def plan(
         return RelayPlan(node.id, min(pinned))
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
     if not (images or spare):
-        hint = "In config.toml, set relay_image to any small image that the node has or can pull."
-        return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=hint)
+        return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=_NEEDS_IMAGE)
     image = min(images, key=lambda image: image not in prefer, default=spare)
     return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"), is_spare=not images)
 

@@ -11,6 +11,8 @@ ROUTE_ACTIONS: tuple[ActionSpec, ...] = (
         title="routes",
         help="Shows where reverse proxies send each host and path, and which routes are broken.",
         verb="routes",
+        synonyms="domains",
+        aliases=("domains",),
         run=OpenHandler("routes"),
     ),
     page_key(

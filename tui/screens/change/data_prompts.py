@@ -10,9 +10,9 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from backends.change.cli.flag_error import BadCommand
-from backends.change.service.pinning import names_node
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.backup.old_copy_plan import names_old_copy
+from backends.change.transfer.move.consent import is_replaced_by_pin
 from backends.model import Key, Node, Snapshot
 from backends.state.constraints import parse_constraint, without_stop
 from backends.state.data.stores import DataStore
@@ -64,8 +64,8 @@ class MovePrompt(NamePicker):
         service, source = service_to_move(snapshot, key)
         assert service is not None
         self._service = service
-        # The move replaces the constraints that name a node.
-        kept = tuple(text for text in without_stop(service.constraints) if not names_node(text))
+        own = without_stop(service.constraints)
+        kept = tuple(text for text in own if not is_replaced_by_pin(text, service, snapshot))
         verdicts = placement(replace(service, constraints=kept), snapshot).nodes
         self._nodes = {_unique_name(v.node, snapshot): v for v in verdicts}
         self._source = [name for name, verdict in self._nodes.items() if verdict.node.id == source]

@@ -85,7 +85,9 @@ class FixOffer:
         """
         if requests:
             on = ChangeCallbacks(
-                done=None if requests[1:] else lambda _: self.on_sent(), ended=lambda: self._send(requests[1:])
+                done=None if requests[1:] else lambda _: self.on_sent(),
+                ended=lambda: self._send(requests[1:]),
+                is_followed=bool(requests[1:]),
             )
             dialog = partial(DockerFixDialog, self, requests[1:])
             self.ui.parts.change_flow.request(requests[0], (), on=on, dialog=dialog)

@@ -41,7 +41,7 @@ from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled
-from backends.change.transfer.requests import Restore
+from backends.change.transfer.requests import CopyImage, Restore
 from backends.change.usage import help_target
 from backends.change.verbs import verb_of
 from backends.model import Key
@@ -76,6 +76,8 @@ _OFFERED_FLAGS = {
     "allow-managed": ("Move a service that another tool manages?", "plan the move"),
     "with-registry-auth": ("Send your registry login?", "plan with the login"),
 }
+#: Completes "to …" in the question about the nodes that a command needs.
+_PURPOSES: dict[type, str] = {Maintain: "maintain the nodes", CopyImage: "copy the image"}
 
 
 class FlowUi(WaitingUi, TerminalUi, Protocol):
@@ -110,6 +112,8 @@ class ChangeCallbacks:
     """
     started: Callable[[], None] = lambda: None
     """Called instead of ``done`` when a procedure starts, whose own dialog shows its progress and result."""
+    is_followed: bool = False
+    """True if ``ended`` asks for another confirmation, which a procedure's result must not hide."""
     unknown: Callable[[Outcome], None] | None = None
     """Called instead of ``refused`` if it is unknown whether the change took effect."""
     conflict: Callable[[Outcome], None] | None = None
@@ -330,7 +334,7 @@ class ChangeFlow:
                 if asked.issuperset(questions := [(type(needed), id) for id in needed.ids]):
                     raise
                 asked.update(questions)
-                to = "maintain the nodes" if isinstance(change.request, Maintain) else "reach the data"
+                to = _PURPOSES.get(type(change.request), "reach the data")
                 with offering(ui.cluster, needed.spare_image, needed.ids):
                     if isinstance(needed, RootNeeded):
                         agrees = await prepare_node_access(ui, needed.ids, to=to, optional=False, maintains=True)
@@ -444,6 +448,7 @@ class ChangeFlow:
             whole.plan.verdict is not ConfirmationLevel.DO
             or change.confirm
             or whole.pinned is not None
+            or whole.plan.is_overwritten
             or any(effect.advisory for effect in whole.plan.effects)
             or change.dialog is not None
             or bool(whole.plan.services)
@@ -537,6 +542,8 @@ class ChangeFlow:
                     waiting.cancel()
                     change.on.started()
                     end = await self._transfer(batch, sent, on_followed)
+                    if end.ok and change.on.is_followed and isinstance(shown := ui.dialog.content, TransferDialog):
+                        ui.close_dialog(shown)
                     if end.ok and change.on.ended is not None:
                         change.on.ended()
                     if end.ok and change.then:

@@ -74,6 +74,8 @@ def fixable(report: TraceReport) -> NetworkFault | None:
 
 def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport, key: str) -> None:
     if not fault.fix:
+        if fault is report.fault:  # the hop repeats it, but may be off the screen
+            sheet.fact("fix", fault.fix.warning)
         return
     fix = line((str(fault.fix), "accent"), line(("   on ", "muted"), fault.fix.node) if fault.fix.node else line())
     run = line("  ", (key, "strong bold"), (" run", "muted")) if key else line()

@@ -205,7 +205,7 @@ _COLUMNS: tuple[Column[Service], ...] = (
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
     age_column("updated", "UPDATED", 7, lambda r: r.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", wide=True, sort_key="Z", truncate="m"),
-    text_column("managed", "MANAGED BY", 10, _managed_briefly, "muted", drop_order=5, if_filled=True),
+    text_column("managed", "MANAGED BY", 10, _managed_briefly, "muted", drop_order=7, if_filled=True),
     age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
 )
 

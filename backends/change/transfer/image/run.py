@@ -134,4 +134,7 @@ async def _conclude(run: _Run) -> str:
     if service is not None and any(state.targets.values()) and not run.hint:
         command = advised_update(service.name, service, snapshot, "--force")
         run.hint = f"To restart the tasks that run another build, run {command}"
-    return "An image prune removes an unused copy, and each new build needs a new copy. A registry solves both."
+    return (
+        "A prune removes an unused copy. After a new build under this tag, these nodes start the old one until you "
+        "copy it again. A registry solves both."
+    )

@@ -115,10 +115,10 @@ async def test_a_drain_says_what_a_reboot_would_take_down(swarm):
     for line in (f"drain {HOME}", f"docker node update --availability drain {HOME}"):
         facts = [text for label, text in (await swarm.plan(line)).plan.facts if label == "if rebooted"]
         assert [text.partition(" (")[0] for text in facts] == [
+            "Routes that go down with edge: web.test.",
             "edge: starts again",
             "cron: may stay stopped",
             "shell: stays stopped",
-            "Routes that go down with edge: web.test.",
         ]
     assert (await rows(swarm, f"drain {HOME}"))["web"].note.startswith("no downtime")
 

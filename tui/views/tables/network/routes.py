@@ -131,7 +131,7 @@ def _place_cell(row: RouteRow, ctx: RenderContext) -> Line:
 
 
 def _state_cell(row: RouteRow, ctx: RenderContext) -> Line:
-    return state(row.state, row.reason or "valid, port not tested")
+    return state(row.state, row.reason or "valid, untested")
 
 
 _FIELDS = {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from backends.change.service.ports import show_port
 from backends.diagnosis.faults.causes import FaultCause
@@ -11,11 +12,13 @@ from backends.diagnosis.trace.listeners import likely_port, refusal
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
 from backends.diagnosis.why.diagnosis import Explanation
-from backends.diagnosis.why.queries import Bindings, ListenersQuery
+from backends.diagnosis.why.queries import Bindings, ListenersQuery, RoutedPortsQuery
 from backends.diagnosis.why.stages.listening import ROUTING_LABEL, bindings, opening, routed, sockets_text
 from backends.diagnosis.why.stages.program.configs import places_of
 from backends.diagnosis.why.stages.running.result import CheckResult
+from backends.state.deploy_tools import Aspect, managed_by
 from backends.state.mentions import mentioned
+from backends.state.overwriting import tool_advice
 from backends.util.wording import duration, listing
 
 #: Seconds in which a program that has not said that it is ready may still open its ports.
@@ -41,6 +44,8 @@ def check(case: Case) -> CheckResult:
     tcp = {one.target for one in case.service.ports if one.protocol == "tcp"}
     other_protocols = {one.target for one in case.service.ports} - tcp
     wanted = {port: source for port, source in routed(case).items() if port not in other_protocols}
+    in_files = _routed_by_tool(case)
+    wanted = {port: f"where its proxy sends {place}" for port, place in in_files.items()} | wanted
     refused = {port: cause for port in wanted if (cause := refusal(sockets, port))}
     if not refused:
         return _for_peers(case, sockets, seen)
@@ -53,7 +58,22 @@ def check(case: Case) -> CheckResult:
         return CheckResult(doubts=(f"nothing listens on port {port} yet, {duration(age)} after its start",))
     if len(refused) < len(wanted):  # the program works, and a port may be published for later use
         return CheckResult(seen, doubts=(f"nothing listens on port {listing([*map(str, refused)])}, {wanted[port]}",))
-    return CheckResult(problem=_closed(case, sockets, port, wanted[port]))
+    problem = _closed(case, sockets, port, wanted[port])
+    return CheckResult(problem=_in_tool(problem, case, sockets) if port in in_files else problem)
+
+
+def _routed_by_tool(case: Case) -> dict[int, str]:
+    is_managed = case.in_swarm and managed_by(case.service, case.snapshot) is not None
+    return (case.ask(RoutedPortsQuery("", case.service.id)) or {}) if is_managed else {}
+
+
+def _in_tool(problem: Explanation, case: Case, sockets: Bindings) -> Explanation:
+    """No docker command changes the proxy's file."""
+    usable = [port for port in sockets if not refusal(sockets, port) and port not in _PRIVATE_PORTS]
+    if len(usable) != 1:
+        return problem
+    advice = tool_advice(case.service, Aspect.DOMAIN_PORT, case.snapshot, f"set the port to {usable[0]}")
+    return replace(problem, advice=f"{advice} {problem.advice}".strip())
 
 
 def _for_peers(case: Case, sockets: Bindings, seen: str) -> CheckResult:
@@ -110,4 +130,4 @@ def _retargeting(case: Case, old: int, new: int) -> Fix:
         label = f"{name}={value}"
         if (match := ROUTING_LABEL.match(label)) and int(match[1]) == old:
             flags += "--label-add", f"{label[: match.start(1)]}{new}{label[match.end(1) :]}"
-    return case.update(*flags).warned(warning)
+    return case.update(*flags).warned(warning) if flags else NO_FIX

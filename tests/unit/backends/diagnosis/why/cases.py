@@ -34,13 +34,14 @@ def case_of(
     spec=None,
     answers=None,
     snapshot=None,
+    service_image="app:1",
     **service,
 ):
     """``task``, ``snapshot`` and ``service`` are fields; ``container``, ``image`` and ``spec`` (the task's) are JSON.
 
     The node is accessible only if ``container`` or ``files`` is given.
     """
-    app = replace(Service(id="s1", name="app", image="app:1", replicas=1, desired=1, created=NOW - 60), **service)
+    app = replace(Service(id="s1", name="app", image=service_image, replicas=1, desired=1, created=NOW - 60), **service)
     failed = Task(
         id="t1",
         service_id="s1",
