@@ -13,10 +13,12 @@ from backends.change.effects import Action, PredictedEffect
 from backends.change.pins.choice import written_services
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import query_nodes
+from backends.change.service.images import nodes_with_older_build
 from backends.change.service.registry import LookupFailure, look_up
 from backends.change.steps import Compiled, Recorder, inspect_path
 from backends.model import Node, Service, Snapshot
 from backends.model.spec import Spec
+from backends.state.deploy_tools import is_local_build, managed_by
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.util.errors import BackendError
@@ -35,6 +37,8 @@ class MissingImage:
     """Names of the nodes that are known not to have it."""
     unchecked: tuple[str, ...]
     """Names of the nodes that could not be asked."""
+    outdated: tuple[str, ...]
+    """Names of the nodes that have an older build of a deploy tool under the same tag."""
     holders: tuple[str, ...]
     """Names of the nodes that have it, and that run or may run the service."""
 
@@ -60,15 +64,17 @@ async def missing_images(services: Iterable[Service], inspector: Inspector) -> d
         path, running = inspect_path("images", service.image), _running_on(service, snapshot)
         copies = {id: image for (id, asked), image in answers.items() if asked == path}
         present = running | {id for id, image in copies.items() if image}
-        usable = running | (present & {node.id for node in nodes})  # a paused node keeps its tasks
+        outdated = _outdated(service, copies, snapshot) - running
+        usable = running | (present & {node.id for node in nodes} - outdated)  # a paused node keeps its tasks
         missing = MissingImage(
             service=service,
             lacking=_names(node for node in nodes if node.id not in present and node.id in copies),
             unchecked=_names(node for node in nodes if node.id not in present and node.id not in copies),
+            outdated=_names(node for node in nodes if node.id in outdated),
             holders=_names(snapshot.nodes[id] for id in usable & snapshot.nodes.keys()),
         )
         may_be_local = "/" not in service.image or _is_unpushed(copies.values())
-        if not present or not (missing.lacking or (missing.unchecked and may_be_local)):
+        if not present or not (missing.lacking or missing.outdated or (missing.unchecked and may_be_local)):
             return None
         await look_up(recorder, service.image, None, _LOOKUP_TIMEOUT)
         error = recorder.unresolved.get(service.image)
@@ -87,6 +93,12 @@ def _running_on(service: Service, snapshot: Snapshot) -> set[str]:
     return {task.node_id for task in tasks if task.is_up and task.image == service.image}
 
 
+def _outdated(service: Service, copies: Mapping[str, Spec | None], snapshot: Snapshot) -> set[str]:
+    managed = managed_by(service, snapshot)
+    is_build = managed is not None and is_local_build(service.image, service, managed)
+    return nodes_with_older_build(copies) if is_build else set()
+
+
 def _names(nodes: Iterable[Node]) -> tuple[str, ...]:
     return tuple(sorted(node.name for node in nodes))
 
@@ -102,7 +114,7 @@ def _cannot_pull(error: BackendError, missing: MissingImage, may_be_local: bool,
     if failure is LookupFailure.DENIED:  # the service may have a login, but Docker Hub's own images need none
         return may_be_local
     if failure in _UNREACHABLE:
-        return bool(missing.lacking) or _is_unpushed(copies)
+        return bool(missing.lacking or missing.outdated) or _is_unpushed(copies)
     return failure is LookupFailure.MISSING
 
 
@@ -110,7 +122,12 @@ def image_warnings(missing_by_service: Mapping[str, MissingImage]) -> Iterator[s
     """Services that lack their images on the same nodes share a warning."""
     groups: dict[tuple[tuple[str, ...], bool], list[Service]] = {}
     for missing in missing_by_service.values():
-        groups.setdefault((missing.lacking or missing.unchecked, bool(missing.lacking)), []).append(missing.service)
+        if missing.outdated:
+            name, nodes = missing.service.name, listing(missing.outdated)
+            copy = command_line("dnet-tui copy-image", name)
+            yield f"{name} would start an older build on {nodes}. To copy the new one: {copy}"
+        if nodes_in_question := missing.lacking or missing.unchecked:
+            groups.setdefault((nodes_in_question, bool(missing.lacking)), []).append(missing.service)
     for (node_names, is_known), services in sorted(groups.items(), key=lambda group: group[0]):
         first = min(services, key=lambda service: service.name)
         names, nodes = listing(sorted(service.name for service in services), 4), listing(node_names)
@@ -144,7 +161,7 @@ async def with_missing_images(compiled: Compiled, inspector: Inspector) -> Compi
             advisory=True,
         )
         for each in missing.values()
-        for node in (*each.lacking, *each.unchecked)
+        for node in (*each.lacking, *each.unchecked, *each.outdated)
     ]
     last = max(index for index, step in enumerate(compiled.steps) if step.effects)
     steps = list(compiled.steps)

@@ -30,6 +30,7 @@ class AfterReboot(Enum):
     RETURNS = "starts again", "it has a restart policy"
     MAY_RETURN = "may stay stopped", "on-failure ignores a clean exit"
     STAYS_STOPPED = "stays stopped", "no restart policy"
+    LACKS_OVERLAY = "stays stopped", "only an active node can join an overlay; use docker start once it is active"
     IS_REMOVED = "is removed", "started with --rm"
     UNKNOWN = "unknown", "its restart policy was not read"
 
@@ -40,6 +41,10 @@ class AfterReboot(Enum):
 class StandaloneContainer(Value, frozen=True):
     container: Container
     after_reboot: AfterReboot
+
+    @property
+    def would_return(self) -> bool:
+        return self.after_reboot in (AfterReboot.RETURNS, AfterReboot.MAY_RETURN)
 
 
 class Surroundings(Value, frozen=True, kw_only=True):

@@ -15,6 +15,7 @@ from backends.model import Container, Service, Snapshot, Value
 from backends.model.base import MANAGED_BY_LABEL
 from backends.state.grouping import Memo
 from backends.state.relations import relations
+from backends.util.redaction import redacted_text
 
 #: The value of the label or setting which says that no tool manages a service.
 _NO_TOOL = "none"
@@ -199,7 +200,7 @@ def _named(name: str, item: Service | Container) -> ManagedBy | None:
     if name.lower() == _NO_TOOL:
         return None
     known = next((tool for tool in TOOLS if tool.name.lower() == name.lower()), None)
-    return _managed(known or DeployTool(name=" ".join(name.split())[:_MAX_NAME]), item)
+    return _managed(known or DeployTool(name=" ".join(redacted_text(name).split())[:_MAX_NAME]), item)
 
 
 def _managed(tool: DeployTool, item: Service | Container, *, is_certain: bool = True) -> ManagedBy:

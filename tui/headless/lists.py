@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import time
 from collections.abc import Iterable
@@ -14,13 +15,14 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.known_causes import troubled_services
 from backends.state.secrets import service_secrets
 from backends.state.service_health import desired_tasks
+from backends.util.errors import BackendError
 from backends.util.redaction import RedactionCache, redacted, redacted_text
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.columns import write
 from tui.headless.commands.lists import ListCommand, WithPast
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, watched_kinds
+from tui.headless.settle import ConnectedCluster, RequiredData, Settled, settle, starts_links, watched_kinds
 from tui.views.filter import Filter, compile_filter
 from tui.views.locations import Location
 from tui.views.render import RenderContext
@@ -39,6 +41,8 @@ _FEW_TASKS = 500
 _STATES = re.compile(r"(?:^|\s)!?state!?=")
 #: If more services than this have problems, none is diagnosed, so that the list stays fast.
 _MAX_EXPLAINED = 20
+#: Seconds to wait for containers that the user has not asked for.
+_BRIEF_WAIT = 2.0
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
 
 
@@ -92,13 +96,34 @@ async def run_routes(connection: ConnectedCluster, args: ListCommand) -> int:
     from tui.views.tables.network.routes import routes_table
 
     loaded = await load_list(connection.cluster, args)
-    snapshot = loaded.ctx.snapshot
+    unread = await read_containers_at_hand(connection, args)
+    snapshot = connection.cluster.snapshot
+    loaded.ctx = replace(loaded.ctx, snapshot=snapshot)
     files = await read_files(connection.cluster, snapshot)
     table = routes_table(lambda: files, shows_gaps=not args.json)  # scripts take each record for a route
     code = print_list(connection, args, replace(loaded, table=table))
     for gap in gaps_of(snapshot, proxies(snapshot, files)):
         plain.print_message(redacted_text(gap.message))
+    if unread:
+        plain.print_message(f"{listing(unread, plain.MAX_NAMES)} could not be checked for standalone proxies.")
     return code
+
+
+async def read_containers(cluster: Cluster, args: ListCommand, limit: float, *, everywhere: bool) -> Settled:
+    kinds = watched_kinds(args) | {Kind.CONTAINER}
+    cluster.watch(Interest(kinds))
+    return await settle(cluster, RequiredData(kinds, everywhere=everywhere), limit)
+
+
+async def read_containers_at_hand(connection: ConnectedCluster, args: ListCommand) -> list[str]:
+    """Waits briefly for the other nodes' containers. Returns the names of the ready nodes that were not read."""
+    cluster = connection.cluster
+    limit = args.timeout if args.timeout_given else _BRIEF_WAIT
+    with contextlib.suppress(BackendError):
+        await read_containers(cluster, args, limit, everywhere=connection.via_swarm or not starts_links(cluster))
+    snapshot = cluster.snapshot
+    up = (node for node in snapshot.nodes.values() if node.state == "ready")
+    return sorted(node.name for node in up if (Kind.CONTAINER, node.id) not in snapshot.listed_on)
 
 
 @dataclass(slots=True)

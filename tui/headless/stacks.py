@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 import sys
 from dataclasses import replace
@@ -10,24 +9,28 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from backends.model import Kind, Snapshot
-from backends.model.api import Interest
+from backends.model import Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.state.projects import is_standalone, projects
-from backends.util.errors import BackendError
 from backends.util.wording import listing
 from tui.headless import plain
 from tui.headless.commands.lists import StacksCommand
-from tui.headless.lists import LoadedList, filter_of, load_list, ordered, print_list
-from tui.headless.settle import ConnectedCluster, RequiredData, Settled, settle, starts_links, watched_kinds
+from tui.headless.lists import (
+    LoadedList,
+    filter_of,
+    load_list,
+    ordered,
+    print_list,
+    read_containers,
+    read_containers_at_hand,
+)
+from tui.headless.settle import ConnectedCluster
 from tui.views.tables.stacks import STACKS
 
 if TYPE_CHECKING:
     from backends.change.stack.drift import StackDrift
 
 _KIND_FILTER = re.compile(r"(?:^|\s)!?kind!?=", re.IGNORECASE)
-#: Seconds to wait for the projects that nobody has asked for.
-_BRIEF_WAIT = 2.0
 _ONLY_STACKS = structs.replace(STACKS, rows=lambda snapshot, _: snapshot.stacks.values())
 _WITH_PROJECTS = structs.replace(STACKS, cli_columns=STACKS.cli_columns.replace("name", "name kind node", 1))
 
@@ -36,7 +39,7 @@ async def run(connection: ConnectedCluster, args: StacksCommand) -> int:
     cluster = connection.cluster
     if args.projects or _KIND_FILTER.search(args.filter):
         filter_of(args.filter, STACKS)  # report its errors before sending any request
-        read = await _read_containers(cluster, args, args.timeout, everywhere=True)
+        read = await read_containers(cluster, args, args.timeout, everywhere=True)
         loaded = await _load(cluster, args, needs_manager=not is_standalone(read.snapshot))
         return print_list(connection, args, replace(loaded, table=_WITH_PROJECTS, skipped=read.skipped))
     loaded = replace(await _load(cluster, args), table=_ONLY_STACKS)
@@ -48,9 +51,7 @@ async def run(connection: ConnectedCluster, args: StacksCommand) -> int:
 async def _print_unasked(connection: ConnectedCluster, args: StacksCommand, loaded: LoadedList) -> int:
     """Adds the projects that are at hand. They change neither the exit code nor what a pipe receives."""
     cluster = connection.cluster
-    limit = args.timeout if args.timeout_given else _BRIEF_WAIT
-    with contextlib.suppress(BackendError):
-        await _read_containers(cluster, args, limit, everywhere=connection.via_swarm or not starts_links(cluster))
+    unread = await read_containers_at_hand(connection, args)
     snapshot = cluster.snapshot
     ctx, known_projects = replace(loaded.ctx, snapshot=snapshot), projects(snapshot).values()
     is_shown = bool(known_projects) and sys.stdout.isatty()
@@ -58,17 +59,10 @@ async def _print_unasked(connection: ConnectedCluster, args: StacksCommand, load
     if known_projects and not is_shown:
         names = [f"{each['name']} on {each['node']} ({each['state']})" for each in ordered(STACKS, known_projects, ctx)]
         plain.print_message(f"--projects adds the Compose projects {listing(names, plain.MAX_NAMES)}.")
-    up = (node for node in snapshot.nodes.values() if node.state == "ready")  # the others are reported as skipped
-    if unread := sorted(node.name for node in up if (Kind.CONTAINER, node.id) not in snapshot.listed_on):
+    if unread:
         nodes = listing(unread, plain.MAX_NAMES)
         plain.print_message(f"{nodes} could not be checked for Compose projects; see --projects.")
     return code
-
-
-async def _read_containers(cluster: Cluster, args: StacksCommand, limit: float, *, everywhere: bool) -> Settled:
-    kinds = watched_kinds(args) | {Kind.CONTAINER}
-    cluster.watch(Interest(kinds))
-    return await settle(cluster, RequiredData(kinds, everywhere=everywhere), limit)
 
 
 async def _load(cluster: Cluster, args: StacksCommand, *, needs_manager: bool = True) -> LoadedList:

@@ -12,6 +12,7 @@ from backends.change.maintenance import planning, results, returning, steps
 from backends.change.maintenance.node_mark import is_marked, taken_out_by, unmarked
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
+from backends.change.maintenance.standalone import stopped_warnings
 from backends.change.names import node_named
 from backends.change.overrides.override import extra_of, own_spec
 from backends.change.plan_summary import PlanSummary, Undo
@@ -45,7 +46,10 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
     calls = await planning.with_lost_rollbacks(calls, stalled, inspector)
     inspector.snapshot = snapshot
     state = ActivateState(node=node.id, name=node.name) if calls else None
-    return Compiled(request, tuple(calls), tuple(returning.displacement_warnings(node.id, snapshot)), procedure=state)
+    warnings = list(returning.displacement_warnings(node.id, snapshot))
+    if node.id in cluster.snapshot.connected_nodes:  # not worth a login
+        warnings += await stopped_warnings(node.id, inspector)
+    return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
 
 
 async def _activation_steps(request: NodeActivate, node: Node, inspector: Inspector) -> list[ApiCall]:

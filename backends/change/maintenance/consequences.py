@@ -6,11 +6,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from backends.change.effects import RiskLevel
+from backends.change.maintenance.extra_replicas import RequestSigns
 from backends.change.maintenance.handling import Handling, Method
 from backends.change.missing_images import MissingImage, image_warnings, missing_images
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict.inspector import Inspector
-from backends.change.predict.request_paths import Stoppage, interruption
+from backends.change.predict.request_paths import Interruption, Stoppage, interruption
 from backends.change.predict.surroundings import read_surroundings
 from backends.model import Container, Mode, Service, Snapshot
 from backends.model.surroundings import AfterReboot, Surroundings
@@ -41,13 +42,26 @@ class Consequences:
             is_node_down=reboots,
         )
 
-    def applied(self, handlings: Sequence[Handling], stoppage: Stoppage, snapshot: Snapshot) -> list[Handling]:
-        stopping = [each.container for each in self.surroundings.containers if each.container.key in stoppage.down]
+    def with_routes(self, signs: Mapping[str, RequestSigns]) -> dict[str, RequestSigns]:
+        routed = {path.backend.id for path in self.surroundings.routing.paths if path.backend is not None}
+        return {id: replace(each, is_routed=id in routed) for id, each in signs.items()}
+
+    def applied(
+        self, handlings: Sequence[Handling], stoppages: Collection[Stoppage], snapshot: Snapshot
+    ) -> list[Handling]:
+        """A service's proxy may stop with another node than the service's own."""
+        down = {key for stoppage in stoppages for key in stoppage.down}
+        stopping = [each.container for each in self.surroundings.containers if each.container.key in down]
+
+        def worst(service: Service) -> Interruption | None:
+            each = (interruption(service, self.surroundings.routing, stoppage, snapshot) for stoppage in stoppages)
+            return max(filter(None, each), key=lambda candidate: candidate.is_outage, default=None)
+
         return [
             replace(
                 handling,
                 missing_image=self.missing_images.get(handling.service.id),
-                interruption=interruption(handling.service, self.surroundings.routing, stoppage, snapshot),
+                interruption=worst(handling.service),
                 needs=(*handling.needs, *(each.name for each in stopping if _mentions(handling.service, each))),
             )
             for handling in handlings

@@ -64,8 +64,8 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
         return Compiled(request, ())
     _require_ready(node)
 
-    signs = await read_signs({node.id}, choices, inspector, cluster)
     consequences = await read_consequences({node.id}, inspector)
+    signs = consequences.with_routes(await read_signs({node.id}, choices, inspector, cluster))
     chosen = consequences.with_waiting(planning.methods_of(choices), snapshot)
     tentative = methods.handlings(node, snapshot, chosen, signs)
     tentative_rows = {handling.service.id: planning.checked_row(handling, choices) for handling in tentative}
@@ -76,7 +76,7 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     moving = dict.fromkeys(moves.destinations, Method.MOVE)
     handlings = methods.handlings(node, snapshot, chosen | moving, signs, moves.room)
     stoppage = consequences.stoppage(node.id, handlings, restarts=False, reboots=False)
-    handlings = consequences.applied(handlings, stoppage, inspector.snapshot)
+    handlings = consequences.applied(handlings, [stoppage], inspector.snapshot)
     rows = _rows(handlings, tentative_rows, moves, choices)
 
     calls = [*moves.steps, *await planning.emptying_steps(request, node, handlings, inspector)]

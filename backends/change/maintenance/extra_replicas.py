@@ -39,6 +39,8 @@ class RequestSigns:
     """The ports on which others can reach it; ``None`` if its sockets could not be read."""
     has_health_check: bool = False
     """Looked up only if ``ports`` is ``None``."""
+    is_routed: bool = False
+    """True if a proxy's file leads to it."""
 
 
 class SurgeReason(Enum):
@@ -125,6 +127,8 @@ def declared_default(service: Service, snapshot: Snapshot) -> SurgeDefault | Non
 def _observed_default(signs: RequestSigns) -> SurgeDefault:
     if signs.ports:
         return SurgeDefault(surges=True, reason=SurgeReason.OPEN_PORT, port=signs.ports[0])
+    if signs.is_routed:
+        return SurgeDefault(surges=True, reason=SurgeReason.PROXY_ROUTE)
     if signs.ports is not None:
         return SurgeDefault(surges=False, reason=SurgeReason.NO_OPEN_PORT)
     if signs.has_health_check:

@@ -90,15 +90,15 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     own_node = runs_on(cluster)
     _require_secret_survives(work, node_ids, own_node, snapshot)
 
-    signs = await read_signs(node_ids, choices, inspector, cluster)
     consequences = await read_consequences(node_ids, inspector)
+    signs = consequences.with_routes(await read_signs(node_ids, choices, inspector, cluster))
     chosen = consequences.with_waiting(choices, snapshot)
-    by_node, stoppages = {}, []
-    for node in nodes:
-        on_node = methods.handlings(node, snapshot, chosen, signs)
-        stoppage = consequences.stoppage(node.id, on_node, restarts=work.may_restart_engine, reboots=work.may_reboot)
-        by_node[node.id] = consequences.applied(on_node, stoppage, inspector.snapshot)
-        stoppages.append(stoppage)
+    by_node = {node.id: methods.handlings(node, snapshot, chosen, signs) for node in nodes}
+    stoppages = [
+        consequences.stoppage(id, on_node, restarts=work.may_restart_engine, reboots=work.may_reboot)
+        for id, on_node in by_node.items()
+    ]
+    by_node = {id: consequences.applied(on_node, stoppages, inspector.snapshot) for id, on_node in by_node.items()}
     handlings = [handling for on_node in by_node.values() for handling in on_node]
     faults = await _overlay_faults(cluster, snapshot, node_ids)
     state = MaintainState(

@@ -10,15 +10,20 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from backends.change.predict.inspector import Inspector
 from backends.change.predict.surroundings import runs_standalone
-from backends.change.steps import inspect, segment
+from backends.change.steps import Lookup, filters, inspect, query, segment
 from backends.model import Container, Kind
 from backends.model.api import Engine
+from backends.model.container import TASK_LABEL
 from backends.model.spec import nested
-from backends.util.errors import ApiError
+from backends.util.errors import ApiError, BackendError
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 #: Seconds. The engine waits up to 30 for the manager to attach a container.
 _START_TIMEOUT = 45.0
+_MAX_INSPECTED = 30
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,7 +46,23 @@ async def running(engine: Engine) -> list[Standalone]:
     return await named(engine, sorted(container.name for container in containers if runs_standalone(container)))
 
 
-async def named(engine: Engine, names: Iterable[str]) -> list[Standalone]:
+async def stopped_warnings(node_id: str, inspector: Inspector) -> list[str]:
+    """Names those that failed to start on a node. One that cannot be read has none."""
+    with contextlib.suppress(BackendError):
+        rows = await inspector.objects(
+            f"/containers/json{query(filters=filters(status=['created', 'exited']), all='1')}", node_id
+        )
+        stopped = [row["Names"][0].removeprefix("/") for row in rows if TASK_LABEL not in (row.get("Labels") or ())]
+        containers = await named(await inspector.connect(node_id), stopped[:_MAX_INSPECTED])
+        if names := [container.name for container in containers if container.failed_to_start]:
+            node, command = inspector.snapshot.node_name(node_id), command_line("docker start", *names)
+            return [
+                f"Docker could not start {listing(names)}, and does not try again. Afterwards, run on {node}: {command}"
+            ]
+    return []
+
+
+async def named(engine: Lookup, names: Iterable[str]) -> list[Standalone]:
     """Leaves out the removed containers. One that was recreated keeps its name. Raises ``BackendError``."""
     containers = []
     for name in names:

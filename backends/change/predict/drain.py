@@ -115,7 +115,7 @@ class DisplacedTasks:
             yield f"Recent tasks of {name} failed: it may not start on another node."
         if self.unknown:
             yield f"{name} may stay pending: dnet-tui cannot check which nodes have {self.unknown}."
-        if self.ports and not self.stop_only:
+        if self.ports and not (self.stop_only or self.stranded):
             yield f"Port {listing(self.ports)} of {name} moves to another node."
 
     def pending(self) -> Iterator[str]:

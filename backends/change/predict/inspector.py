@@ -196,15 +196,15 @@ class Inspector:
         response = await self.read(path, node_id)
         return [as_object(member) for member in response] if isinstance(response, list) else []
 
-    async def attached_containers(self, network_id: str) -> dict[str, str]:
-        """Returns the node's ID by the ID of each standalone container that runs on an overlay.
+    async def attached_containers(self, network_id: str = "") -> dict[str, str]:
+        """Returns the node's ID by the ID of each standalone container that runs on an overlay, or on any.
 
         Swarm keeps a task for each, so no other node is asked.
         """
         nodes = {}
         for task in await self.objects(f"/tasks{query(filters=filters(runtime=['attachment']))}"):
             networks = [nested(attachment, "Network", "ID") for attachment in task.get("NetworksAttachments") or ()]
-            if network_id in networks:
+            if network_id in networks or not network_id:
                 container_id = str(nested(task, "Spec", "NetworkAttachmentSpec", "ContainerID") or "")
                 nodes[container_id] = str(task.get("NodeID"))
         return nodes

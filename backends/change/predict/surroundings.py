@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 from msgspec import json
@@ -18,6 +19,7 @@ from backends.model.relay import HELPER
 from backends.model.spec import Spec, nested
 from backends.model.surroundings import AfterReboot, StandaloneContainer, Surroundings
 from backends.model.wire import container as wire_container
+from backends.util.errors import BackendError
 from backends.util.wording import listing
 
 #: The names of dnet-tui's own containers start with this.
@@ -33,10 +35,9 @@ def runs_standalone(container: Container) -> bool:
 
 async def read_surroundings(node_ids: Collection[str], inspector: Inspector) -> Surroundings:
     """Also gives ``inspector.snapshot`` the standalone containers. A node that cannot be read is no error."""
-    # The proxy is often on the connected node.
-    listings = await query_nodes(
-        dict.fromkeys({*node_ids, inspector.snapshot.node_id}, (_RUNNING,)), inspector.read, inspector
-    )
+    # A standalone proxy for the swarm's services is on an overlay, or else often on the connected node.
+    asked = {*node_ids, inspector.snapshot.node_id, *await _nodes_with_attachments(inspector)}
+    listings = await query_nodes(dict.fromkeys(asked, (_RUNNING,)), inspector.read, inspector)
     running = [
         container
         for (node_id, _), rows in listings.items()
@@ -56,6 +57,12 @@ async def read_surroundings(node_ids: Collection[str], inspector: Inspector) -> 
         unread=tuple(sorted(inspector.snapshot.node_name(id) for id in node_ids if id not in read)),
         routing=await inspector.routing(),
     )
+
+
+async def _nodes_with_attachments(inspector: Inspector) -> list[str]:
+    with suppress(BackendError):  # as on a worker
+        return list((await inspector.attached_containers()).values())
+    return []
 
 
 def _details_path(container: Container) -> str:
@@ -103,15 +110,22 @@ def on_overlays(surroundings: Surroundings, snapshot: Snapshot) -> list[Containe
 
 def leaving_warnings(surroundings: Surroundings, snapshot: Snapshot) -> Iterator[str]:
     if names := [container.name for container in on_overlays(surroundings, snapshot)]:
-        yield f"These standalone containers lose their overlay networks for good: {listing(names, 8)}."
+        yield f"Once the node has left, these standalone containers lose their overlay networks: {listing(names, 8)}."
 
 
 def reboot_facts(surroundings: Surroundings, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
     """For a plan that leaves the containers running, but usually comes before a reboot."""
     stoppage = Stoppage(down={each.container.key for each in surroundings.containers})
     yield from (("if rebooted", text) for text in route_warnings(surroundings.routing, [stoppage], snapshot))
+    attached = on_overlays(surroundings, snapshot)
+    fates = {
+        each.container.name: AfterReboot.LACKS_OVERLAY
+        if each.container in attached and each.would_return
+        else each.after_reboot
+        for each in surroundings.containers
+    }
     for fate in AfterReboot:
-        if names := [each.container.name for each in surroundings.containers if each.after_reboot is fate]:
+        if names := [name for name, own_fate in fates.items() if own_fate is fate]:
             yield "if rebooted", f"{listing(names, 8)}: {fate.outcome} ({fate.reason})"
     if surroundings.unread:
         yield "unknown", f"the standalone containers on {listing(surroundings.unread)}, which could not be read"

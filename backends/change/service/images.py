@@ -254,6 +254,13 @@ def image_content(image: Spec) -> str:
     return repr((nested(image, "RootFS", "Layers"), rfc3339.parse(image.get("Created")), config))
 
 
+def nodes_with_older_build(images: Mapping[str, Spec | None]) -> set[str]:
+    """``images`` has what one tag points to, by node ID."""
+    present = {id: image for id, image in images.items() if image}
+    newest = max(present.values(), key=lambda image: rfc3339.parse(image.get("Created")) or 0.0, default={})
+    return {id for id, image in present.items() if image_content(image) != image_content(newest)}
+
+
 def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool) -> Iterator[Diagnostic]:
     """Reports an image that some node needs, but probably cannot pull."""
     if all(answers.get((node.id, use.path)) for node in use.nodes):

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Snapshot
+from backends.model.base import PINNED_LABEL
 from backends.state.deploy_tools import Aspect, managed_by
 from backends.state.overwriting import aspects_of, overwrite_note
 
@@ -37,4 +38,6 @@ def _note(change: Restart, snapshot: Snapshot) -> str:
     }
     added = change.flags.get("constraint-add", ())
     pin = added[0] if len(added) == 1 else ""
+    if not added and (own := change.service.labels.get(PINNED_LABEL, "")) in change.after.constraints:
+        pin = own
     return overwrite_note(change.service, by_request.get(change.request, ()), snapshot, pin)

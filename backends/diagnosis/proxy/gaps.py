@@ -33,7 +33,9 @@ def gaps_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy]) -> list[RouteGa
 
 def _gaps(proxy: ReverseProxy) -> Iterator[RouteGap]:
     lead_in = f"{proxy.name} may have more routes"
-    if proxy.unread:
+    if proxy.rejected:
+        yield RouteGap(proxy, "a file is invalid", f"{proxy.name} may serve other routes: {proxy.rejected[0]}.")
+    elif proxy.unread:
         yield RouteGap(proxy, "some files not read", f"{lead_in}: {'; '.join(proxy.unread[:3])}.")
     elif proxy.settings is None or (proxy.route_files is None and route_sources(proxy)):
         yield RouteGap(proxy, "configuration not read", f"{lead_in}: its configuration was not read.")

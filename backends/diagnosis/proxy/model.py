@@ -120,6 +120,8 @@ class ReverseProxy:
     """The parsed files that define routes, by path; ``None`` if they were not looked for."""
     unread: tuple[str, ...] = ()
     """Why some of its files are missing or incomplete, as clauses."""
+    rejected: tuple[str, ...] = ()
+    """Why it loads none of its files. It then serves what it last loaded, or nothing since its start."""
 
     @property
     def name(self) -> str:

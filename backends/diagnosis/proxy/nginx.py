@@ -71,6 +71,8 @@ def unread_parts(path: str, block: Directive) -> Iterator[str]:
             yield from (f"the included {name} was not read" for name in others)
         elif directive.name in _OTHER_PROTOCOLS:
             yield f"{directive.name} in {path} is not followed"
+        elif directive.all("proxy_pass") and "".join(directive.arguments).startswith("@"):
+            yield f"a named location in {path} is not followed"
         elif directive.all("proxy_pass") and "location" in (block.name, directive.name) and block.name != "server":
             yield f"a nested {directive.name} in {path} is not followed"
         yield from unread_parts(path, directive)

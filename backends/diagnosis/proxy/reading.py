@@ -85,26 +85,30 @@ async def _with_routes(known: ProxyFiles, proxy: ReverseProxy, reader: ProxyFile
             if text is None:
                 raise FileNotRead("it does not exist")
             texts[path] = text
-    documents, problems = await asyncio.to_thread(parse_route_files, proxy.kind, texts)
-    return replace(known, routes=documents, unread=(*unread, *problems))
+    parsed = await asyncio.to_thread(parse_route_files, proxy.kind, texts)
+    return replace(known, routes=parsed.routes, unread=(*unread, *parsed.unread), rejected=parsed.rejected)
 
 
-def parse_route_files(kind: str, texts: dict[str, str]) -> tuple[dict[str, Any], list[str]]:
-    """Returns the documents by path, in the order in which the proxy loads them, and why others are missing."""
+def parse_route_files(kind: str, texts: dict[str, str]) -> ProxyFiles:
+    """The documents are in the order in which the proxy loads them."""
     documents: dict[str, Any] = {}
-    problems: list[str] = []
+    unread: list[str] = []
+    rejected: list[str] = []
     for path, text in sorted(texts.items()):
+        is_template = kind != NGINX and traefik_files.has_template(text)
+        if is_template:
+            unread.append(f"{path} is a Go template")
         try:
             if kind == NGINX:
                 documents[path] = nginx.parse_configuration(text)
-                problems += nginx.unread_parts(path, documents[path])
+                unread += nginx.unread_parts(path, documents[path])
             else:
                 documents[path] = traefik_files.parse_document(path, text)
-                problems += [f"{path} is a Go template"] if traefik_files.has_template(text) else []
+                traefik_files.validate(documents[path])
         except ValueError as error:
-            rejected = f"{path} {error}, so the proxy loads no change to its files"
-            problems.append(f"{path} is a Go template" if traefik_files.has_template(text) else rejected)
-    return documents, list(dict.fromkeys(problems))
+            if not is_template:
+                rejected.append(f"{path} {error}, so the proxy loads no change to its files")
+    return ProxyFiles(routes=documents, unread=tuple(dict.fromkeys((*rejected, *unread))), rejected=tuple(rejected))
 
 
 async def read_listeners(

@@ -17,7 +17,7 @@ from backends.model import Container, Service, Snapshot
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProxyFiles:
-    """What was read from one proxy. ``routes`` and ``unread`` are as in ``ReverseProxy``."""
+    """What was read from one proxy. The last three fields are as in ``ReverseProxy``."""
 
     static: tuple[str, str] | None = None
     """The path and text of Traefik's static configuration."""
@@ -25,6 +25,7 @@ class ProxyFiles:
     """False if there may be such a file, which could not be read."""
     routes: Mapping[str, Any] | None = None
     unread: tuple[str, ...] = ()
+    rejected: tuple[str, ...] = ()
 
 
 #: By the ID of the proxy's service or container.
@@ -48,7 +49,7 @@ def proxies(snapshot: Snapshot, files: FilesByProxy) -> list[ReverseProxy]:
 
 
 def _with_files(proxy: ReverseProxy, files: ProxyFiles) -> ReverseProxy:
-    return replace(proxy, route_files=files.routes, unread=files.unread)
+    return replace(proxy, route_files=files.routes, unread=files.unread, rejected=files.rejected)
 
 
 def route_sources(proxy: ReverseProxy) -> list[tuple[str, bool]]:

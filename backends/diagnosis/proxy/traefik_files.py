@@ -6,12 +6,14 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 from backends.diagnosis.proxy.model import ReverseProxy, file_owner
+from backends.diagnosis.proxy.traefik_fields import fields_after
 from backends.diagnosis.proxy.traefik_labels import LabelSource, TraefikLabels
 
 #: The file provider reads no other files of a directory.
 SUFFIXES = (".toml", ".yaml", ".yml")
 #: Options of one router, service or middleware. YAML aliases could otherwise expand without end.
 _MAX_OPTIONS = 500
+_KINDS = ("routers", "services", "middlewares")
 _MAX_DEPTH = 8
 #: The key for every empty option, which must count towards the limit too.
 _UNSET = "unset"
@@ -30,7 +32,7 @@ def parse_document(path: str, text: str) -> Mapping[str, object]:
 
     is_toml = path.lower().endswith(".toml")
     try:
-        document = tomllib.loads(text) if is_toml else yaml.safe_load(text)
+        document = tomllib.loads(text) if is_toml else next(yaml.safe_load_all(text), None)
     except ValueError, yaml.YAMLError, RecursionError:
         raise ValueError(f"is not valid {'TOML' if is_toml else 'YAML'}") from None
     if not isinstance(document, dict | None):
@@ -38,12 +40,27 @@ def parse_document(path: str, text: str) -> Mapping[str, object]:
     return document or {}
 
 
+def validate(document: Mapping[str, object]) -> None:
+    """Raises ``ValueError`` for the common mistakes that make Traefik reject a valid document."""
+    for name, value in document.items():
+        if str(name).lower() in ("http", "tcp", "udp") and not value:
+            raise ValueError(f"has an empty {str(name).lower()} section")
+    http = _section(document, "http")
+    for name, value in http.items():
+        if str(name).lower() in _KINDS and not value:
+            raise ValueError(f"has an empty {str(name).lower()} section")
+    known = fields_after(("http", "routers", "*"))
+    for name, router in _section(http, "routers").items():
+        if isinstance(router, dict) and (unknown := [key for key in router if str(key).lower() not in known]):
+            raise ValueError(f"has the unknown field {unknown[0]} in the router {name}")
+
+
 def file_sources(proxy: ReverseProxy) -> Iterator[LabelSource]:
     """Yields one source for each file. Of two definitions with the same name, Traefik keeps the first."""
     seen: set[tuple[str, str]] = set()
     for path, document in (proxy.route_files or {}).items():
         labels = TraefikLabels()
-        for kind in ("routers", "services", "middlewares"):
+        for kind in _KINDS:
             for name, options in _section(_section(document, "http"), kind).items():
                 if (kind, name) in seen:
                     continue

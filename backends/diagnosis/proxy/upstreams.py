@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.proxy import checks
 from backends.diagnosis.proxy.model import (
+    TRAEFIK,
     Listeners,
     ProxyRoute,
     ReverseProxy,
@@ -65,9 +66,16 @@ def _resolved(host: str, proxy: ReverseProxy, workloads: Sequence[Workload]) -> 
 
 def _unknown_name(route: ProxyRoute, host: str) -> list[RouteProblem]:
     """The name may be an alias of a container, or belong to one on a node that was not read."""
-    if not host or host == "localhost" or any(character in host for character in ".:$"):
+    name, file = route.proxy.name, route.owner.name
+    if host in ("localhost", "127.0.0.1", "::1"):
+        message = f"{name} forwards to {host}, which in its container is the proxy itself."
+        hint = f"name the service instead, in {file}"
+    elif not host and route.proxy.kind == TRAEFIK:
+        message, hint = f"{name} has no valid URL for {route.name}.", f"write http://SERVICE:PORT in {file}"
+    elif not host or any(character in host for character in ".:$"):
         return []
-    message = f"{route.proxy.name} forwards to {host}, but no service or running container is known by that name."
-    hint = f"deploy {host}, or correct the name in {route.owner.name}"
+    else:
+        message = f"{name} forwards to {host}, but no service or running container is known by that name."
+        hint = f"deploy {host}, or correct the name in {file}"
     cause, effect = FaultCause.NAME_NOT_FOUND, RouteEffect.UNREACHABLE
     return [problem(cause, route.owner, "unknown backend", message, hint, effect=effect, certain=False, item=host)]

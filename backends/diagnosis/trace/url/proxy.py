@@ -76,8 +76,12 @@ def is_unrouted(evidence: UrlEvidence, response: WebResponse) -> bool:
     route = evidence.route
     if evidence.proxy.kind == NGINX:
         # CapRover's default server sends a page of its own, with 200 for the root.
-        has_all_files = evidence.proxy.route_files is not None and not evidence.proxy.unread
-        return has_all_files and route is None and response.status in (200, 404) and not is_address(evidence.url.host)
+        if response.status not in (200, 404) or is_address(evidence.url.host):
+            return False
+        if route is None:
+            return evidence.proxy.route_files is not None and not evidence.proxy.unread
+        is_own_path = evidence.url.path.startswith("/.well-known/")
+        return evidence.watched and route.backend is not None and route.scheme == "http" and not is_own_path
     if evidence.proxy.kind == CADDY:
         is_dropped = route is None or bool(provider_fault(evidence, evidence.proxy) or logged_fault(evidence, route))
         # A site that only forwards never sends the empty page, so that page means the site is missing. A refused
@@ -128,6 +132,9 @@ def _logged_instead(evidence: UrlEvidence) -> NetworkFault | None:
 def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     proxy, route, dialled = evidence.proxy, evidence.route, evidence.dialled
     if proxy is not None and is_unrouted(evidence, response):
+        if proxy.rejected and (route is None or route.is_from_file):
+            hint = "correct or delete that file"
+            return failed(ROUTE, evidence.fault(FaultCause.INVALID_LABELS, f"{proxy.name}: {proxy.rejected[0]}.", hint))
         if route is None:
             return failed(ROUTE, _logged_instead(evidence) or no_route(proxy, evidence.routes, evidence.request))
         invalid = (one.fault for one in route.problems if one.fault.cause is FaultCause.PORT_LABEL and not route.port)
@@ -145,13 +152,20 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
             if route.is_from_file
             else f"the labels of {route.owner.name} match"
         )
-        why = why or "; ".join(proxy.unread[:2])
+        why = why or "; ".join(proxy.unread[:2]) or ("run nginx -t in it" if proxy.kind == NGINX else "")
         text = f"{source}, but {proxy.name} does not have {missing}"
         return unknown(ROUTE, f"{text}; {why}" if why else text, *last_errors(evidence))
     if not http.is_served(response) and (lost := _route_conflict(evidence)):
         return failed(ROUTE, lost)
-    has_no_backend = route is not None and route.backend is None and dialled is None
-    if route and has_no_backend and response.status == 502 and (unresolved := route.having(RouteEffect.UNREACHABLE)):
+    has_no_backend = (
+        route is not None and route.backend is None and evidence.backend is None and not evidence.forwarding.address
+    )
+    if (
+        route
+        and has_no_backend
+        and response.status in (500, 502)
+        and (unresolved := route.having(RouteEffect.UNREACHABLE))
+    ):
         return failed(ROUTE, unresolved.fault)
     if route is not None and (dialled is not None or route.matches(evidence.request)):
         target = f"{route.backend.name}:{route.port or evidence.backend_port}" if route.backend else route.upstream
@@ -442,6 +456,8 @@ def proxy_remarks(evidence: UrlEvidence) -> Iterator[NetworkFault]:
     """
     for route in (chosen_route(evidence.routes, evidence.request), ignored_route(evidence.routes, evidence.request)):
         yield from (one.fault for one in (route.problems if route is not None else ()) if one.certain)
+    if evidence.route is not None:  # a login page can hide that
+        yield from (one.fault for one in evidence.route.problems if one.fault.cause is FaultCause.NO_RUNNING_TASK)
     yield from filter(None, [_route_conflict(evidence)])
     closed = [
         f"{a} to {b} ({one.result})" for (a, b), one in evidence.backend_connections.items() if one.result != "open"

@@ -14,6 +14,8 @@ from backends.diagnosis.why.nodes import NodeContact, explain_outage
 from backends.diagnosis.why.queries import GossipPortQuery, InspectQuery
 from backends.diagnosis.why.rules import other_nodes
 from backends.model import Kind, Node
+from backends.model.base import PINNED_LABEL
+from backends.state.constraints import matching_nodes
 from backends.state.data.stores import local_data
 from backends.state.placement import matches, placement
 from backends.state.relations import relations
@@ -75,6 +77,11 @@ def _repinned(case: Case, result: Explanation) -> Explanation:
     used = {one.node_id for one in relations(case.snapshot).tasks_of(case.service.id) if one.container_id}
     holders = holders or [one for one in nodes if used == {one.id}]
     pins, data = data_pins(case.service, case.snapshot), mounts[0].source
+    own = case.service.labels.get(PINNED_LABEL, "")
+    if own in pins and len(pins) > 1 and matching_nodes(case.snapshot.nodes.values(), [own]):
+        # As after a move, when a deploy tool has written its stored node again.
+        fix = case.update(*(word for pin in pins if pin != own for word in ("--constraint-rm", pin)))
+        return replace(result, fix=fix.warned(f"It was pinned to its data with {own}."))
     flags = (*(word for pin in pins for word in ("--constraint-rm", pin)), "--constraint-add")
     key = "node.hostname=="
     while any(key + one.hostname in pins for one in case.snapshot.nodes.values()):

@@ -138,6 +138,20 @@ async def test_no_downtime_is_not_promised_behind_a_proxy_that_stops(swarm, flag
     assert "web.test" in await warnings(swarm, f"drain {HOME}")
 
 
+async def test_a_maintenance_sees_the_proxy_on_another_node(swarm):
+    await swarm.create("web", ROUTED, on=OTHER)
+    standalone_proxy(swarm, restart="always")
+    listed = await rows(swarm, f"maintain --reboot {HOME} {OTHER}")
+    assert (listed["web"].note, listed["edge"].after) == ("down with edge", "starts again")
+
+
+async def test_activate_names_a_container_that_could_not_start(swarm):
+    swarm.container("edge", node=MANAGER, restart="always", state="exited", error="context deadline exceeded")
+    swarm.container("stopped", node=MANAGER, restart="always", state="exited")
+    swarm.set_node(MANAGER, Availability="drain")
+    assert (await warnings(swarm, f"activate {MANAGER}")).endswith("docker start edge")
+
+
 async def test_a_proxy_whose_routes_are_unknown_may_take_a_service_down(swarm):
     await swarm.create("web", "--publish 81:80")
     await swarm.create("lb", f"--constraint node.hostname=={HOME} --publish 443:443", image="haproxy")
@@ -169,6 +183,14 @@ async def test_a_paused_node_still_holds_the_image(swarm):
     await create_built(swarm, HOME)
     swarm.set_node(HOME, Availability="pause")
     assert (await rows(swarm, f"drain {HOME}"))["web"].after == "waits for node"
+
+
+async def test_an_older_build_on_the_other_nodes_is_no_place_to_go(swarm):
+    for node, name, age in ((HOME, "new", 0), (MANAGER, "old", 900), (OTHER, "old", 900)):
+        build(swarm, node, name, tag=BUILT, age=age)
+    await swarm.create("built-web", f"--no-resolve-image --publish 81:80 {DOKPLOY}", image=BUILT)
+    assert (await rows(swarm, f"drain {HOME}"))["built-web"].after == "waits for node"
+    assert "would start an older build" in await warnings(swarm, "docker service scale built-web=3")
 
 
 async def test_the_user_s_choice_wins_over_a_missing_image(swarm):

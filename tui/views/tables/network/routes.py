@@ -25,6 +25,7 @@ from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.cells import name_column, text_column
 from tui.views.tables.spec import Column, Record, TableSpec
+from tui.views.tables.unconnected import unconnected_summary
 
 if TYPE_CHECKING:  # every table is imported at start-up, for its sort keys
     from backends.diagnosis.proxy.model import ProxyRoute
@@ -105,6 +106,8 @@ def _state(route: ProxyRoute) -> tuple[str, str]:
         if not problem.certain and (runs or problem.fault.fix):
             return "inactive", problem.summary
         return "degraded" if problem.effect is RouteEffect.UNRELIABLE else "failing", problem.summary
+    if route.is_from_file and route.proxy.rejected:
+        return "unknown", "a file is invalid"
     return ("unknown", "configuration not read") if route.proxy.settings is None else ("valid", "")
 
 
@@ -228,6 +231,7 @@ def routes_table(files: Callable[[], FilesByProxy], *, shows_gaps: bool = True) 
         fields=_FIELDS,
         cli_columns="host path service target_port url+ proxy+ router+ state reason",
         detail=_detail,
+        footer=lambda ctx, location, cells: unconnected_summary(ctx, location, "standalone proxies", cells),
         empty=(
             "No routes.",
             "Routes are read from Traefik, caddy-docker-proxy and CapRover. For others, use :trace URL.",

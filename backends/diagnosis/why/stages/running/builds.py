@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from backends.change.service.images import image_content
+from backends.change.service.images import nodes_with_older_build
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.case import Case
 from backends.diagnosis.why.causes import ServiceCause as Cause
@@ -10,7 +10,6 @@ from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.queries import InspectQuery
 from backends.diagnosis.why.stages.running.result import CheckResult
 from backends.model import Kind
-from backends.model.wire import rfc3339
 from backends.state.deploy_tools import Aspect, is_local_build, managed_by
 from backends.state.overwriting import tool_advice
 from backends.state.relations import relations
@@ -27,8 +26,8 @@ def check(case: Case) -> CheckResult:
     images = {id: image for id, image in answers.items() if image}
     if len(images) < 2:
         return CheckResult()
-    newest = max(images, key=lambda id: rfc3339.parse(images[id].get("Created")) or 0.0)
-    outdated = [id for id in running_on & images.keys() if image_content(images[id]) != image_content(images[newest])]
+    older = nodes_with_older_build(images)
+    outdated, newest = older & running_on, min(images.keys() - older)
     if not outdated:
         return CheckResult("its nodes have the same build")
     names = listing(sorted(map(snapshot.node_name, outdated)))

@@ -11,12 +11,11 @@ from msgspec.structs import replace
 from backends.diagnosis.proxy import files
 from backends.diagnosis.proxy.gaps import gaps_of
 from backends.diagnosis.proxy.matching import chosen_route
-from backends.diagnosis.proxy.model import NGINX, TRAEFIK
 from backends.diagnosis.proxy.nginx import parse_configuration
 from backends.diagnosis.proxy.reading import parse_route_files
 from backends.diagnosis.proxy.routes import routes_of
 from backends.diagnosis.proxy.rules import RoutedRequest
-from backends.diagnosis.proxy.settings import ProxyFiles, proxies
+from backends.diagnosis.proxy.settings import proxies
 from backends.model import Container, Network, Snapshot
 from backends.model.container import Attachment
 from backends.model.service import PublishedPort, ServiceNetwork
@@ -72,9 +71,8 @@ def swarm(*services, containers=()):
 
 def read(proxy, texts, *others, listening=None):
     """Returns the routes and the gaps."""
-    documents, problems = parse_route_files(NGINX if proxy is CAPTAIN else TRAEFIK, texts)
     snapshot = swarm(proxy, *others)
-    known = proxies(snapshot, {proxy.id: ProxyFiles(routes=documents, unread=tuple(problems))})
+    known = proxies(snapshot, {proxy.id: parse_route_files(proxies(snapshot, {})[0].kind, texts)})
     return routes_of(snapshot, known, {"web": listening or {}}), gaps_of(snapshot, known)
 
 
@@ -124,6 +122,14 @@ def test_a_missing_middleware_is_a_fault_only_if_all_files_were_read():
         assert summaries(route) == expected
 
 
+@pytest.mark.parametrize("url", ["http://localhost:3000", "web:3000"])
+def test_a_url_that_leads_nowhere_is_not_valid(url):
+    (route,), _ = read(
+        PROXY, {"/a.yml": YAML.replace("http://web:3000", url) + "---\nsecond: document"}, service("web")
+    )
+    assert summaries(route) == ["unknown backend"]
+
+
 def test_the_first_of_two_routers_with_one_name_counts():
     texts = {"/dynamic/b.yml": YAML.replace("shop.test", "other.test"), "/dynamic/a.yml": YAML}
     (route,), _ = read(PROXY, texts, service("web"))
@@ -134,6 +140,9 @@ def test_the_first_of_two_routers_with_one_name_counts():
     ("proxy", "text", "reason"),
     [
         (PROXY, "http: [hunter2", "is not valid YAML"),
+        (PROXY, "http: {routers: {}, services: {}}", "has an empty routers section"),
+        (PROXY, "http: {routers: {r: {servce: hunter2}}}", "unknown field servce in the router r"),
+        (CAPTAIN, "server { location @app { proxy_pass http://a; } }", "a named location"),
         (PROXY, "- hunter2", "has no settings"),
         (PROXY, "{{ range $i := until 3 }}\nhunter2: 1\n{{ end }}", "is a Go template"),
         (CAPTAIN, "server { hunter2 }", "has an unexpected } in line 1"),
@@ -168,7 +177,7 @@ def test_other_sources_of_routes_are_named(item, expected):
 
 def test_yaml_aliases_cannot_expand_without_end():
     levels = [f"l{n}: &l{n} [{', '.join([f'*l{n - 1}'] * 9)}]" for n in range(1, 12)]
-    text = "\n".join(("l0: &l0 [x]", *levels, "http: {routers: {r: {rule: *l11, other: *l11}}}"))
+    text = "\n".join(("l0: &l0 [x]", *levels, "http: {routers: {r: {rule: *l11}}}"))
     (route,), _ = read(PROXY, {"/dynamic/a.yml": text})
     assert "no rule" in summaries(route)
 
