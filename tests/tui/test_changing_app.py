@@ -184,8 +184,9 @@ async def test_scale_down_prompts_and_esc_declines() -> None:
 
 async def test_unresolved_image_and_restart_share_one_prompt() -> None:
     async with stage() as s:
-        # GIVEN a registry that does not respond
+        # GIVEN a registry that does not respond, and a manager without the image
         s.server.faults.set("/distribution", "error")
+        s.server.api.host.images.clear()
         # WHEN the image is changed
         await s.line("docker service update --image hshar/webapp:9 webapp1")
         # THEN one prompt lists the restarts and everything that is unknown about the image

@@ -77,7 +77,7 @@ async def test_standalone_engine_starts_a_swarm_with_two_keys(size: tuple[int, i
         assert s.outcomes == ["done"]
 
 
-async def test_stacks_are_compose_projects_until_there_is_a_swarm() -> None:
+async def test_stacks_lists_compose_projects_with_and_without_a_swarm() -> None:
     async with stage("plain", view="stacks", size=(160, 48)) as s:
         # GIVEN the compose project of an engine without a swarm
         await s.see("Compose projects")
@@ -88,17 +88,18 @@ async def test_stacks_are_compose_projects_until_there_is_a_swarm() -> None:
         await s.see("Stop blog-web-1")
         await s.pilot.press("tab", "enter")
         await s.see("0/4")
-        # WHEN the engine begins a swarm THEN its stacks are listed
+        # WHEN the engine begins a swarm THEN the project stays, under the name of its node
         await s.pilot.press("ctrl+n")
         await s.see("docker swarm init")
         await s.pilot.press("ctrl+s")
         await s.see("leader")
         await s.pilot.press("7")
-        await s.see("No stacks in this swarm yet.")
-        # WHEN it leaves the swarm THEN the projects are back
+        await s.see("Compose projects on box")
+        # WHEN it leaves the swarm THEN the list has only projects again
         await s.line("leave")
         await s.see("This is the last manager")
         await s.pilot.press(*"leave", "tab", "tab", "enter")
+        await s.gone("Compose projects on box")
         await s.see("Compose projects")
 
 

@@ -163,7 +163,7 @@ def settled(bench: Bench, ends: str) -> dict:
 
 def confirmed(line: str) -> str:
     """Makes the dnet-tui commands in a fix run this checkout, and not ask."""
-    return re.sub(r"dnet-tui (do|update-network) ", rf"{sys.executable} -m dnet_tui \1 --yes ", line)
+    return re.sub(r"dnet-tui (do|update-network|copy-image) ", rf"{sys.executable} -m dnet_tui \1 --yes ", line)
 
 
 def check(bench: Bench, case: FixCase) -> None:

@@ -116,7 +116,7 @@ LISTS = (
         "list of stacks",
         kinds="stack project",
         table="stacks",
-        loads="config secret",
+        loads="config secret container",
         from_manager="service",
         aliases="stk stack",
         tab=("7", "Stacks"),

@@ -21,5 +21,8 @@ def drawn_columns(model: TableModel[Any], brief: bool, passed: Sequence[frozense
     if passed:
         name = next((column for column in columns if column.sort_key == "N"), columns[0])
         rest = [column for column in columns if column is not name and not any(column.id in ids for ids in passed)]
-        columns = [name, *(replace(one, wide=False, keep=not at, drop_order=-at) for at, one in enumerate(rest))]
+        columns = [
+            name,
+            *(replace(one, wide=False, if_filled=False, keep=not at, drop_order=-at) for at, one in enumerate(rest)),
+        ]
     return replace(spec, columns=tuple(columns))

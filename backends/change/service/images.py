@@ -291,7 +291,7 @@ def _pull(use: _ImageUse, answers: _Answers, compiled: Compiled, restores: bool)
     if use.drops_digest:
         message += " under its tag. The update removes the digest"
         fix = _keep_digest(use, compiled)
-    elif lacking and not is_nowhere and "@" not in use.image:
+    elif lacking and "@" not in use.image and any(answers.get((node.id, use.path)) for node in use.nodes):
         fix = f"{fix}, or first copy the image there: {command_line('dnet-tui copy-image', use.image, *lacking)}"
     if use.stops_first:
         harm = "go down" if len(use.running) == 1 else "lose replicas"

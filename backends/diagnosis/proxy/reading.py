@@ -23,6 +23,8 @@ from backends.util.errors import BackendError
 
 #: Seconds for a probe, and for reading a file or directory from an engine, which may be busy.
 _PROBE_TIMEOUT, _READ_TIMEOUT = 2.0, 15.0
+#: Characters. Parsing more would stall the UI, so that is done in a thread.
+_PARSED_AT_ONCE = 5000
 
 
 async def read_files(cluster: Cluster, snapshot: Snapshot | None = None) -> FilesByProxy:
@@ -85,7 +87,10 @@ async def _with_routes(known: ProxyFiles, proxy: ReverseProxy, reader: ProxyFile
             if text is None:
                 raise FileNotRead("it does not exist")
             texts[path] = text
-    parsed = await asyncio.to_thread(parse_route_files, proxy.kind, texts)
+    if sum(map(len, texts.values())) > _PARSED_AT_ONCE:
+        parsed = await asyncio.to_thread(parse_route_files, proxy.kind, texts)
+    else:
+        parsed = parse_route_files(proxy.kind, texts)
     return replace(known, routes=parsed.routes, unread=(*unread, *parsed.unread), rejected=parsed.rejected)
 
 

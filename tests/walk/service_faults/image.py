@@ -39,7 +39,12 @@ def unpinned(image, state="Rejected"):
 
 
 FAULTS = {
-    "local": ServiceFault(f"docker tag $BOX xlocal; {unpinned('xlocal')}", "image-only-local", "==manager1"),
+    "local": ServiceFault(
+        f"docker tag $BOX xlocal; {unpinned('xlocal')}",
+        "image-only-local",
+        "copy-image xapp",
+        undo=(W, "docker rmi -f xlocal"),
+    ),
     "misnamed": ServiceFault("app lab/box:11", "image-not-found", "--image lab/box:1", confirmed=False),
     "tag": ServiceFault(
         pulled("127.0.0.1:5000/xtag:2", W, "docker pull 127.0.0.1:5000/xtag:1"), "image-not-found", "xtag:1"

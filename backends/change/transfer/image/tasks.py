@@ -45,7 +45,7 @@ async def report_tasks(run: ProcedureRun[ImageCopyState]) -> str:
         return ""
     tasks = await run.tasks(service.id)
     earlier = {task.id for task in tasks if task.is_over}
-    deadline = run.clock.monotonic() + _RETRY_TIMEOUT
+    deadline = run.clock.monotonic() + (_RETRY_TIMEOUT if service.restart.delay < _RETRY_TIMEOUT else 0.0)
     if _retrying(tasks):
         run.progress(f"waiting for Swarm to start {service.name}")
     while _retrying(tasks) and run.clock.monotonic() < deadline and not run.operation.running.skip_waiting.is_set():

@@ -31,6 +31,8 @@ from backends.util.quoting import command_line
 from backends.util.wording import listing, short_image, size
 
 _SLOW_PULL = 20.0
+#: Seconds. A fix does not leave the user waiting longer for Swarm's next attempt.
+_LONG_DELAY = 30.0
 _LOW_DISK = 200 << 20
 _SEND_LOGIN = ("--with-registry-auth", "--force")
 _PLATFORM = r"no matching manifest|no match for platform|the specified platform|cannot be used on this platform"
@@ -144,6 +146,8 @@ def _elsewhere(case: Case) -> Explanation | None:
     copy = Fix.of(
         FixEffect.COPY_IMAGE, "dnet-tui copy-image", *([case.service.name] if is_current else [image, *targets])
     )
+    if case.service.restart.delay > _LONG_DELAY:
+        copy = Fix.chain(copy, case.update("--force"))
     return certain(Cause.IMAGE_ONLY_LOCAL, message, (), copy, _lasting_remedies(case, nodes, advice))
 
 

@@ -31,6 +31,9 @@ class _InWorld(StandIn):
         self.snapshot = snapshot
 
     def _read(self, first, name, plain, query):
+        if plain == "/containers/json" and not query:
+            running = (each for each in self.snapshot.containers.values() if each.state == "running")
+            return [{"Id": c.id, "Names": [f"/{c.name}"], "State": c.state, "Labels": c.labels} for c in running]
         response = super()._read(first, name, plain, query)
         if first == "nodes" and (node := find_node(self.snapshot, name)) is not None:
             spec = {"Role": node.role, "Availability": node.availability, "Labels": response["Spec"]["Labels"]}

@@ -179,8 +179,9 @@ def containers(swarm, monkeypatch):
 @pytest.mark.parametrize("how", ["whole", "paused", "finish", "undo"])
 async def test_a_standalone_container_with_a_restart_policy_runs_afterwards(swarm, containers, how):
     planned = await warnings(swarm, MAINTAIN)
-    assert "import and proxy, at most until the node is active again" in planned
-    assert "scratch for good" in planned
+    assert "import. Afterwards: may stay stopped" in planned
+    assert "scratch. Afterwards: stays stopped" in planned
+    assert ("proxy", "starts again") in [(row.name, row.after) for row in (await swarm.plan(MAINTAIN)).plan.rows]
     if how == "paused":
         await swarm.docker(f"node update --availability pause {HOME}")
     if how in ("finish", "undo"):

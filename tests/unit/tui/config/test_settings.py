@@ -488,6 +488,7 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
             keys={},
             nodes={},
             aliases={},
+            managed_by={},
             columns={},
             commands={},
             alarms=Settings().alarms,

@@ -110,7 +110,7 @@ def test_service_moves_to_its_image_only_without_local_data(mounts):
         InspectQuery("n0", Kind.IMAGE, "app:1"): {"Id": "a"},
     }
     text = verdict(case_of(error="No such image: app:1", answers=answers, mounts=mounts))
-    assert "docker save" in text
+    assert "dnet-tui copy-image app" in text
     assert ("==m1" in text) == (not mounts)
 
 
