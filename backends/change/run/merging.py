@@ -85,6 +85,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         action=action,
         asides=tuple(asides),
         losses=tuple(text for plan in plans for text in plan.losses),
+        is_overwritten=any(plan.is_overwritten for plan in plans),
         request=request,
         command=" && ".join(plan.command for plan in plans),
         findings=tuple(dict.fromkeys(finding for plan in plans for finding in plan.findings)),

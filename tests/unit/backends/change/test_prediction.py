@@ -93,7 +93,7 @@ def test_a_batch_has_a_rule_for_each_field_of_a_plan() -> None:
         "asides",
         "losses",
     }
-    merged |= {"request", "command", "findings", "warnings", "compiled"}
+    merged |= {"is_overwritten", "request", "command", "findings", "warnings", "compiled"}
     assert {part.name for part in fields(Plan)} == merged | of_one_command, "decide what merge_plans does with it"
 
 
