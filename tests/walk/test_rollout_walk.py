@@ -92,7 +92,10 @@ def test_automatic_rollback_shows_the_last_log_lines(lab: Lab, app: Tmux, roll: 
     lab.manager.docker("service", "update", "-d", "--update-failure-action", "rollback", "--args", command, roll)
     # THEN the engine rolls it back, and the full reason is shown
     app.wait("▲ rolled back")
-    app.wait("the change failed. task: non-zero exit (3)")
+    # The diagnosis replaces Swarm's own error, sometimes before the screen is read.
+    reasons = ("the change failed. task: non-zero exit (3)", "the program exits with code 3 after logging: no route")
+    app.until(lambda screen: any(reason in screen for reason in reasons), "the reason")
+    app.wait("task: non-zero exit (3)")
     # AND once the rows have settled, the failed task shows its last log lines, whichever slot was updated first
     app.wait("3 of 3 back")
     app.keys("g")
