@@ -131,7 +131,7 @@ def image_warnings(missing_by_service: Mapping[str, MissingImage]) -> Iterator[s
     for (node_names, is_known), services in sorted(groups.items(), key=lambda group: group[0]):
         first = min(services, key=lambda service: service.name)
         names, nodes = listing(sorted(service.name for service in services), 4), listing(node_names)
-        image = "its image" if len(services) == 1 else "each one's image"
+        image = f"the image {first.image}" if len(services) == 1 else "each one's image"
         if is_known:
             problem = f"{names} cannot start on {nodes}: {image} is not there, and cannot be pulled."
         else:

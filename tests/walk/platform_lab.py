@@ -67,7 +67,8 @@ def text_of(done: subprocess.CompletedProcess[str]) -> str:
 def ask(lab: Lab, *args: str) -> Answer:
     args = (*args, "--timeout=60")  # on a busy machine, the default is too short to reach the worker
     text = text_of(run(lab, *args))
-    return Answer(json.loads(run(lab, *args, "--json").stdout), text)
+    reports = [json.loads(line) for line in run(lab, *args, "--json").stdout.splitlines()]
+    return Answer(max(reports, key=lambda report: bool(report.get("cause"))), text)  # an update has its own record
 
 
 def routes_of(lab: Lab) -> list[dict[str, Any]]:
@@ -102,7 +103,7 @@ def make_named_setting(platform: Platform, app: str, text: str) -> None:
     """Stores the first setting that ``text`` names with its place in the platform, and fails if there is none."""
     constraint = r"node\.[\w.]+ ?[=!]= ?[\w-]+"
     patterns = {
-        "placement": rf"(?:Swarm > Placement|Compose file): ({constraint})",
+        "placement": rf"(?:Swarm > Placement: |Compose file, deploy: .placement: .constraints: .)({constraint})",
         "node_id": r"App Configs > Node ID: (\w{25})",
         "registry": r"Default Push Registry|\(Registry\)|Swarm > Registry",
     }
