@@ -131,11 +131,14 @@ def image_warnings(missing_by_service: Mapping[str, MissingImage]) -> Iterator[s
     for (node_names, is_known), services in sorted(groups.items(), key=lambda group: group[0]):
         first = min(services, key=lambda service: service.name)
         names, nodes = listing(sorted(service.name for service in services), 4), listing(node_names)
-        image = f"the image {first.image}" if len(services) == 1 else "each one's image"
+        images = sorted({service.image for service in services})
+        subject, verb = (
+            (f"the image {images[0]}", "is") if len(images) == 1 else (f"the images {listing(images, 2)}", "are")
+        )
         if is_known:
-            problem = f"{names} cannot start on {nodes}: {image} is not there, and cannot be pulled."
+            problem = f"{names} cannot start on {nodes}: {subject} {verb} not there, and cannot be pulled."
         else:
-            problem = f"{names} may not start on {nodes}: {image} cannot be pulled, and may not be there."
+            problem = f"{names} may not start on {nodes}: {subject} cannot be pulled, and may not be there."
         remedy = "To copy it" if len(services) == 1 else "Copy each, as in"
         yield f"{problem} {remedy}: {command_line('dnet-tui copy-image', first.name)}"
 
