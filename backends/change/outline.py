@@ -75,7 +75,7 @@ def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
         rows,
         [text for text in (*plan.main, *plan.notes) if text not in omitted],
         any(effect.action is Action.EXPOSE for effect in plan.effects) if plan.services else removes,
-        "" if plan.rows else _downtime(plan.effects, snapshot),
+        "" if plan.rows else _downtime(plan, snapshot),
         [(label, text) for label, text in plan.facts if text not in omitted],
     )
 
@@ -222,8 +222,9 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
         yield Row(f"{effect.kind} {name}", now, after, note, effect.risk_level, removes=removes)
 
 
-def _downtime(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> str:
+def _downtime(plan: Plan, snapshot: Snapshot) -> str:
     """Says which services are left without a running task; empty if no running task is known to stop."""
+    effects = plan.effects
     ending = {e.id: e for e in effects if e.certain and summary.may_stop((e,)) and e.id in snapshot.tasks}
     updated = {e.id for e in effects if (e.action, e.kind) == (Action.CHANGE, "service")}
     stopped, interrupted, affected = list[str](), list[str](), False
@@ -244,6 +245,8 @@ def _downtime(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> str:
         for names, until in ((stopped, "indefinitely"), (interrupted, "until a new task runs"))
         if names
     ]
+    if not parts and plan.drain is not None and plan.drain.interrupts_requests:
+        return "some requests fail, although the services keep running"
     return "; ".join(parts) or "none expected" * affected
 
 

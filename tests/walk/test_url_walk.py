@@ -515,12 +515,14 @@ def test_dropped_overlay_traffic_is_found_behind_the_proxy(edge: Lab) -> None:
 
 @slow
 def test_error_that_traefik_logs_about_the_router_is_the_cause(edge: Lab) -> None:
-    create(edge, "guarded", f"{HEALTHY} {ROUTER}.middlewares=auth@file")
-    wait_for(lambda: "auth@file" in edge.manager.docker("service", "logs", "proxy"), "Traefik to see it", TIMEOUT)
+    # Unlike its middlewares, the transports of the file provider are not checked.
+    transport = "-l traefik.http.services.NAME.loadbalancer.serverstransport=mtls@file"
+    create(edge, "guarded", f"{HEALTHY} {transport}")
+    wait_for(lambda: "mtls@file" in edge.manager.docker("service", "logs", "proxy"), "Traefik to see it", TIMEOUT)
 
     report = dnet_json(edge, "trace", "http://guarded.lab.test/")
 
-    assert report["message"] == "proxy rejects the router guarded on guarded: middleware auth@file does not exist."
+    assert re.fullmatch(r"proxy rejects the router guarded on guarded: .*mtls@file.*", report["message"])
     assert (report["cause"], report["fix"]) == ("invalid-labels", "")
 
 

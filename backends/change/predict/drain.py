@@ -229,6 +229,12 @@ class Drain:
         if self.linked:
             yield "relay", f"dnet-tui loses access to {listing(self.linked)}: the task it connects through stops"
 
+    @property
+    def interrupts_requests(self) -> bool:
+        return bool(self.lost_routes) or any(
+            moved.interruption and moved.interruption.is_outage for moved in self.moved
+        )
+
     def standalone_facts(self) -> Iterator[tuple[str, str]]:
         if self.standalone:
             yield "stays", f"{listing(self.standalone, 8)}: standalone, keeps running"

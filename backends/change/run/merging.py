@@ -115,6 +115,7 @@ def _drains(drains: Sequence[Drain]) -> Drain:
         tuple(dict.fromkeys(name for each in drains for name in each.full_networks)),
         tuple(name for each in drains for name in each.linked),
         tuple(job for each in drains for job in each.jobs),
+        lost_routes=tuple(text for each in drains for text in each.lost_routes),
     )
 
 

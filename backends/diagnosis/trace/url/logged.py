@@ -102,9 +102,8 @@ def logged_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault | Non
         if error and container.search(line):
             message = f"{route.proxy.name} rejects the labels of {owner}: {error}."
             return evidence.fault(FaultCause.INVALID_LABELS, message, line)
-        is_current = any(
-            name in error.split() for name in (*route.middlewares, route.upstream, route.options.get("tls.options"))
-        )
+        named = route.options.get("tls.options"), route.service_options.get("loadbalancer.serverstransport")
+        is_current = any(name in error.split() for name in (*route.middlewares, route.upstream, *named))
         if error and "certificate" not in error.lower() and (is_current or not stale_note(evidence)):
             message = f"{route.proxy.name} rejects the router {route.name} on {owner}: {error}."
             return evidence.fault(FaultCause.INVALID_LABELS, message, line)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.change.effects import RiskLevel
+from backends.change.outline import outline
 from backends.demo.handlers import read_swarm
 from backends.demo.http import HttpError
 from backends.demo.make.container import add_container
@@ -136,6 +137,14 @@ async def test_no_downtime_is_not_promised_behind_a_proxy_that_stops(swarm, flag
     row = (await rows(swarm, f"drain {HOME}"))["web"]
     assert (row.note, row.risk) == (note, RiskLevel.STOPS)
     assert "web.test" in await warnings(swarm, f"drain {HOME}")
+
+
+async def test_docker_s_drain_expects_failed_requests_if_a_proxy_s_port_closes(swarm):
+    await swarm.create("web", ROUTED, on=OTHER)
+    flags = "--mode global --publish mode=host,published=80,target=80"
+    await swarm.create("edge", flags, image="traefik:v3.5 --providers.swarm")
+    prepared = await swarm.plan(f"docker node update --availability drain {HOME}")
+    assert outline(prepared.plan, prepared.snapshot).downtime.startswith("some requests fail")
 
 
 async def test_a_maintenance_sees_the_proxy_on_another_node(swarm):
